@@ -70,12 +70,13 @@ void add_dialect_options(CLI::App* command, Dialect& dialect) {
         command->add_flag_function(names, [&value](std::int64_t count) { value = count > 0; }, meaning);
     };
     add_switch("--header,!--no-header", dialect.header,
-               "Whether the first row is a header row rather than a record (default: detected)");
+               "Whether the first row is a header row rather than a record (default: yes for known column names, no if "
+               "it cannot be one, otherwise an error)");
     add_switch("--quotes,!--no-quotes", dialect.quotes,
                "Whether to remove double quotes around fields (default: yes for CSV, detected for TSV)");
     add_switch("--escapes,!--no-escapes", dialect.escapes,
                R"(Whether to decode \t, \n, \\ and \x{HH} as tab, newline, backslash and any byte)"
-               " (default: no for CSV, detected for TSV)");
+               R"( (default: no for CSV; TSV with \t, \n or \\ needs one of these options))");
     add_switch("--trim,!--no-trim", dialect.trim,
                "Whether to remove spaces around fields (default: keep them, but reject a table in which they look "
                "unintended)");

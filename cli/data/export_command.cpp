@@ -224,7 +224,7 @@ class Exporter {
                 state_.format == FileFormat::csv && (needs_mark(item.key) || needs_mark(item.value)) ? 1 : 0;
             records.push_back({item.key, item.value});
         }
-        text += export_entries(records, state_.format, sink_.records_before() + exported.records == 0, page.range.more);
+        text += export_entries(records, state_.format, sink_.records_before() + exported.records == 0);
         state_.revision = exported.revision;
         TRY(sink_.keep(state_));
         TRY(sink_.append(text));

@@ -84,7 +84,6 @@ Answer<void> check_all(const Globals& globals, Input& input) {
             return input.unsent(record.error());
         }
         if (!*record) {
-            reader.add_warnings(input.source.reading);
             return {};
         }
         if (const Result<void> fits = crypto::check_plain_value(keyring, (*record)->key, (*record)->value);
@@ -437,7 +436,6 @@ Answer<Exit> import_records(const Globals& globals, const ImportOptions& options
     if (resumption) {
         resumption->remove();
     }
-    reader.add_warnings(input.source.reading);
     const std::uint64_t done = sent.summary.done;
     const double rate = sent.seconds > 0.0 ? static_cast<double>(done) / sent.seconds : 0.0;
     if (globals.format == OutputFormat::json) {

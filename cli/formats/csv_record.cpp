@@ -72,7 +72,7 @@ std::string write_csv_record(ByteView key, ByteView value) {
     const std::string value_cell = cell_for(value);
     // Quotes around the key tell the importer that a row which looks like a mistake is a record.
     const bool unusual = is_padded(key_cell) || is_padded(value_cell) || starts_as_comment(key_cell) ||
-                         key_cell.starts_with(utf8_mark) || is_header_row(key_cell, value_cell);
+                         key_cell.starts_with(utf8_mark) || is_key_value_header(key_cell, value_cell);
     return csv_quoted(key_cell, unusual) + "," + csv_quoted(value_cell, is_padded(value_cell));
 }
 

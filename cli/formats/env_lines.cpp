@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "cli/formats/record_format.h"
-#include "cli/formats/tsv_survey.h"
 
 namespace loyal::cli {
 
@@ -27,6 +26,15 @@ bool starts_with_java_escape(std::string_view rest) {
     return std::string_view(":=#!").contains(rest[1]) ||
            (rest[1] == 'u' && digits.size() == 4 &&
             std::ranges::all_of(digits, [](unsigned char c) { return std::isxdigit(c) != 0; }));
+}
+
+// Returns true if the first backslash in `text` follows a drive letter, as in C:\temp.
+bool has_windows_path(std::string_view text) {
+    // An index that has wrapped below zero is out of range too.
+    const auto byte = [text](std::size_t i) { return static_cast<unsigned char>(i < text.size() ? text[i] : '\0'); };
+    const std::size_t at = text.find('\\');
+    return at != std::string_view::npos && byte(at - 1) == ':' && std::isalpha(byte(at - 2)) != 0 &&
+           std::isalnum(byte(at - 3)) == 0 && byte(at + 1) != '\\' && std::isalnum(byte(at + 2)) != 0;
 }
 
 class EnvReader {
@@ -104,7 +112,7 @@ class EnvReader {
 
     // `rest` is the part of the line after the opening quote. Reads further lines until the closing quote.
     [[nodiscard]] Answer<std::string> quoted_value(std::string_view rest, char quote) {
-        const bool is_path = follows_drive(rest, rest.find('\\'));
+        const bool is_path = has_windows_path(rest);
         has_escape_ = false;
         std::string value;
         while (!take_until(quote, rest, value)) {

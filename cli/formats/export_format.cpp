@@ -28,7 +28,7 @@ std::string_view export_opening(FileFormat format) {
     return format == FileFormat::json ? "[" : "";
 }
 
-std::string export_entries(std::span<const Record> records, FileFormat format, bool first, bool more) {
+std::string export_entries(std::span<const Record> records, FileFormat format, bool first) {
     std::string text;
     for (const Record& record : records) {
         switch (format) {
@@ -37,7 +37,7 @@ std::string export_entries(std::span<const Record> records, FileFormat format, b
                 text += (first ? "" : ",\n") + write_record(record.key, record.value, RecordFormat::jsonl);
                 break;
             case FileFormat::jsonl: text += write_record(record.key, record.value, RecordFormat::jsonl) + "\n"; break;
-            default: text += write_tsv_line(record, first && is_ambiguous_start(records, more)) + "\n";
+            default: text += write_tsv_line(record, first) + "\n";
         }
         first = false;
     }

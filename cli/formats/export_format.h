@@ -16,9 +16,8 @@ namespace loyal::cli {
 
 // Returns the line that precedes the records, without its newline, or an empty view if the format has none.
 [[nodiscard]] std::string_view export_opening(FileFormat format);
-// Returns the text to append for `records`. `first` is true if the file has no records yet, and `more` if further
-// records may follow.
-[[nodiscard]] std::string export_entries(std::span<const Record> records, FileFormat format, bool first, bool more);
+// Returns the text to append for `records`. `first` is true if the file has no records yet.
+[[nodiscard]] std::string export_entries(std::span<const Record> records, FileFormat format, bool first);
 // Returns the text that completes the file. `empty` is true if the file has no records.
 [[nodiscard]] std::string_view export_closing(FileFormat format, bool empty);
 // Parses one record of an export, given without the comma or newline that follows it.

@@ -12,32 +12,39 @@ namespace loyal::cli {
 
 namespace {
 
-constexpr std::size_t column_name_bytes_max = 60;
-constexpr std::array usual_column_names{"key", "keys", "name", "id", "value", "values", "val"};
-// Each of these alone is also a plausible key or value.
-constexpr std::array frequent_column_names{"setting", "settings", "parameter",   "param",   "property", "variable",
-                                           "option",  "field",    "attribute",   "item",    "label",    "code",
-                                           "path",    "config",   "description", "content", "data",     "text",
-                                           "default", "comment",  "schlüssel",   "wert",    "clé",      "nom",
-                                           "valeur",  "clave",    "nombre",      "valor",   "chiave",   "valore"};
+constexpr std::array key_column_names{"key", "name", "id", "setting", "parameter", "property", "variable", "option"};
+constexpr std::size_t shown_cell_columns = 60;
 
-bool is_words(std::string_view field) {
-    return !field.empty() && field.size() <= column_name_bytes_max && std::ranges::all_of(field, [](char c) {
-        const auto byte = static_cast<unsigned char>(c);
-        return byte >= 0x80 || std::isalpha(byte) != 0 || std::string_view(" _-#()\n").contains(c);
-    });
+std::string_view without_padding(std::string_view field) {
+    field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
+    return field.substr(0, field.find_last_not_of(' ') + 1);
 }
 
-bool is_usual_name(std::string_view field) {
-    return std::ranges::any_of(usual_column_names, [&](const char* name) { return is_named(field, name); });
+// Returns true for a number or version, such as -5, 1.50 or 1:2.3-1ubuntu2. Years and dates often name columns.
+bool is_number_cell(std::string_view cell) {
+    constexpr std::string_view decimal_digits = "0123456789";
+    cell.remove_prefix(cell.starts_with('-') || cell.starts_with('+') ? 1 : 0);
+    const std::size_t digits = std::min(cell.find_first_not_of(decimal_digits), cell.size());
+    const bool is_year = digits == 4 && (cell.starts_with("19") || cell.starts_with("20"));
+    if (digits == 0 || is_year || cell.contains(' ')) {
+        return false;
+    }
+    const std::string_view rest = cell.substr(digits);
+    return rest.empty() || (rest.find_first_of(".,:-") == 0 && rest.find_first_of(decimal_digits) == 1);
 }
 
-bool is_frequent_name(std::string_view field) {
-    return std::ranges::any_of(frequent_column_names, [&](const char* name) { return is_named(field, name); });
+// Returns true for app/name or /etc/hosts, but not for a column name such as Country/Region or "speed km/h".
+bool is_path_cell(std::string_view cell) {
+    const std::size_t end = cell.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-.");
+    return end != std::string_view::npos && cell[end] == '/' && !cell.contains(' ');
 }
 
-bool has_letter(std::string_view field) {
-    return std::ranges::any_of(field, [](unsigned char c) { return c >= 0x80 || std::isalpha(c) != 0; });
+bool cannot_name_column(std::string_view cell) {
+    return is_number_cell(cell) || cell.contains("://") || cell.starts_with("{\"") || cell.contains("\\x{");
+}
+
+std::string shown_cell(std::string_view cell) {
+    return shortened_to_columns(terminal_safe(cell, Lines::escaped), shown_cell_columns);
 }
 
 }  // namespace
@@ -47,59 +54,29 @@ bool is_padded(std::string_view field) {
 }
 
 bool is_named(std::string_view field, std::string_view name) {
-    field.remove_prefix(std::min(field.find_first_not_of(' '), field.size()));
-    field = field.substr(0, field.find_last_not_of(' ') + 1);
-    return std::ranges::equal(field, name,
+    return std::ranges::equal(without_padding(field), name,
                               [](unsigned char a, unsigned char b) { return std::tolower(a) == std::tolower(b); });
 }
 
-bool is_header_row(std::string_view key, std::string_view value) {
+bool is_key_value_header(std::string_view key, std::string_view value) {
     return (is_named(key, "key") && is_named(value, "value")) || (is_named(key, "value") && is_named(value, "key"));
 }
 
-bool could_name_columns(std::string_view key, std::string_view value) {
-    return is_words(key) && is_words(value);
+RowKind kind_of_row(std::string_view key, std::string_view value) {
+    const auto names_key = [key](const char* name) { return is_named(key, name); };
+    if (is_key_value_header(key, value) ||
+        (is_named(value, "value") && std::ranges::any_of(key_column_names, names_key))) {
+        return RowKind::header;
+    }
+    const bool is_record = is_path_cell(without_padding(key)) || cannot_name_column(without_padding(key)) ||
+                           cannot_name_column(without_padding(value));
+    return is_record ? RowKind::record : RowKind::ambiguous;
 }
 
-void HeaderSigns::take(std::string_view key, std::string_view value) {
-    if (++rows_ == 1) {
-        first_key_ = key.substr(0, column_name_bytes_max + 1);
-        first_value_ = value.substr(0, column_name_bytes_max + 1);
-        return;
-    }
-    const bool updates_key = key == first_key_ && value != first_value_;
-    const bool repeats_value = rows_ == 2 && key != first_key_ && value == first_value_ && !value.empty();
-    recurs_as_data_ = recurs_as_data_ || updates_key || repeats_value;
-    words_among_keys_ = words_among_keys_ || is_words(key);
-    words_among_values_ = words_among_values_ || is_words(value);
-    values_are_numbers_ = values_are_numbers_ && !has_letter(value);
-}
-
-bool HeaderSigns::may_be_header(KeyOrder order) const {
-    if (rows_ < 2) {
-        return order == KeyOrder::any && (is_usual_name(first_key_) || is_frequent_name(first_key_)) &&
-               (is_usual_name(first_value_) || is_frequent_name(first_value_));
-    }
-    if (recurs_as_data_) {
-        return false;
-    }
-    const bool all_words = could_name_columns(first_key_, first_value_);
-    const bool stands_out = all_words && !(words_among_keys_ && words_among_values_);
-    const bool is_title = first_value_.empty() && first_key_.contains(' ');
-    const bool names_columns = is_usual_name(first_key_) || is_usual_name(first_value_) ||
-                               (is_frequent_name(first_key_) && is_frequent_name(first_value_));
-    const bool above_numbers = rows_ >= rows_to_suspect && values_are_numbers_ && has_letter(first_value_);
-    if (order == KeyOrder::any) {
-        return is_title || names_columns || above_numbers || stands_out || (all_words && first_key_.size() > 1);
-    }
-    const bool is_capitalized = stands_out && std::isupper(static_cast<unsigned char>(first_key_.front())) != 0;
-    return (is_title && is_words(first_key_)) || is_capitalized || (all_words && (names_columns || above_numbers));
-}
-
-std::string HeaderSigns::hint() const {
-    return fmt::format(
-        R"("{}" and "{}" may be a title or column names; give --header to skip this row, or --no-header to import it)",
-        terminal_safe(first_key_, Lines::escaped), terminal_safe(first_value_, Lines::escaped));
+std::string header_prompt(std::string_view key, std::string_view value) {
+    return fmt::format(R"("{}" and "{}" could be column names or a record; give --header to skip this row, )"
+                       "--no-header to import it, or --skip N if the table starts below a title",
+                       shown_cell(key), shown_cell(value));
 }
 
 }  // namespace loyal::cli

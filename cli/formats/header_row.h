@@ -1,8 +1,7 @@
-// Heuristics for deciding whether the first row of an imported table is a header row. Only the column names "key" and
-// "value" identify a header with certainty. This code does no I/O.
+// The rule that decides whether the first row of an imported table is a header row
+// (docs/develop/import.md#header-rows). It looks only at that row's key and value. This code does no I/O.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -11,41 +10,15 @@ namespace loyal::cli {
 
 // Returns true if `field` equals `name`, ignoring case and any spaces around `field`.
 [[nodiscard]] bool is_named(std::string_view field, std::string_view name);
-[[nodiscard]] bool is_header_row(std::string_view key, std::string_view value);
 // Returns true if `field` starts or ends with a space.
 [[nodiscard]] bool is_padded(std::string_view field);
+// Returns true if the fields are "key" and "value" in either order, as in the header row of a CSV export.
+[[nodiscard]] bool is_key_value_header(std::string_view key, std::string_view value);
 
-// Returns true if both fields are short texts without digits.
-[[nodiscard]] bool could_name_columns(std::string_view key, std::string_view value);
+enum class RowKind : std::uint8_t { header, record, ambiguous };
 
-// `ascending` is the order of every TSV export.
-enum class KeyOrder : std::uint8_t { any, ascending };
-
-class HeaderSigns {
- public:
-    // With ascending keys, the rows after this many can only clear the first row of suspicion.
-    static constexpr std::size_t rows_to_suspect = 3;
-
-    // Examines the next row. Call this for every row of the table, in order.
-    void take(std::string_view key, std::string_view value);
-    // Returns true if the first row might be a header or title. Any of these signs is enough:
-    // - It contains a common column name such as "id", or two words that often name columns, such as "Setting".
-    // - It has text above a column of numbers.
-    // - It looks like a title: a phrase in the key column and no value.
-    // - It is all words. With ascending keys, it must also be capitalized, and one column must have no other words.
-    [[nodiscard]] bool may_be_header(KeyOrder order) const;
-    [[nodiscard]] std::string hint() const;
-
- private:
-    std::string first_key_;
-    std::string first_value_;
-    std::uint64_t rows_ = 0;
-    // True if the key in some row after the first looks like a column name: short text without digits.
-    bool words_among_keys_ = false;
-    bool words_among_values_ = false;
-    bool values_are_numbers_ = true;  // in all rows after the first
-    // True if a later row gives the first key another value, or the second row has the value of the first.
-    bool recurs_as_data_ = false;
-};
+[[nodiscard]] RowKind kind_of_row(std::string_view key, std::string_view value);
+// Returns the error message for an ambiguous first row, which shows the row and names the options that settle it.
+[[nodiscard]] std::string header_prompt(std::string_view key, std::string_view value);
 
 }  // namespace loyal::cli

@@ -33,7 +33,7 @@ Answer<Record> read_tsv(std::string_view line) {
         return refuse_input("no tab between key and value");
     }
     if (line.find('\t', tab + 1) != std::string_view::npos) {
-        return refuse_input("more than one tab; write a tab inside a key or value as \\t");
+        return refuse_input("more than one tab; write a tab inside a key or value as \\x{09}");
     }
     Bytes key = TRY(unescape(line.substr(0, tab), "key"));
     Bytes value = TRY(unescape(line.substr(tab + 1), "value"));
@@ -41,6 +41,11 @@ Answer<Record> read_tsv(std::string_view line) {
 }
 
 }  // namespace
+
+bool starts_with_hex_escape(std::string_view text) {
+    return text.size() >= 6 && text.starts_with("\\x{") && hex_digit(text[3]) >= 0 && hex_digit(text[4]) >= 0 &&
+           text[5] == '}';
+}
 
 Answer<Bytes> unescape(std::string_view text, std::string_view what) {
     Bytes bytes;
@@ -50,9 +55,7 @@ Answer<Bytes> unescape(std::string_view text, std::string_view what) {
             bytes.push_back(static_cast<std::uint8_t>(text[i]));
             continue;
         }
-        if (const std::string_view hex = text.substr(i, 6); hex.size() == 6 && hex.starts_with("\\x{") &&
-                                                            hex.ends_with('}') && hex_digit(hex[3]) >= 0 &&
-                                                            hex_digit(hex[4]) >= 0) {
+        if (const std::string_view hex = text.substr(i, 6); starts_with_hex_escape(hex)) {
             bytes.push_back(static_cast<std::uint8_t>(hex_digit(hex[3]) * 16 + hex_digit(hex[4])));
             i += hex.size() - 1;
             continue;

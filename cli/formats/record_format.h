@@ -1,6 +1,6 @@
-// The two line formats of `loyal import` and `loyal export`. Each line holds one key and its value:
-// - TSV: the key, a tab and the value. Tab, newline and backslash are escaped as \t, \n and \\ respectively.
-//   Any byte may also be written as \x{HH}, with two hexadecimal digits.
+// The two line formats that `loyal import` reads directly. Each line holds one key and its value:
+// - TSV: the key, a tab and the value. Tab, newline and backslash are escaped as \t, \n and \\ respectively. Any byte
+//   may also be written as \x{HH}, which is the only escape of an export (cli/formats/tsv_export.h).
 // - JSON lines: {"key":..,"value":..}. Bytes that are not valid UTF-8 are written as {"base64":".."}.
 // Both formats preserve arbitrary bytes, so importing an export restores the same data. This code does no I/O.
 #pragma once
@@ -22,6 +22,8 @@ enum class RecordFormat : std::uint8_t { tsv, jsonl };
 // include a line number.
 [[nodiscard]] Answer<Record> read_record(std::string_view line, RecordFormat format);
 
+// Returns true if `text` starts with \x{HH}.
+[[nodiscard]] bool starts_with_hex_escape(std::string_view text);
 // Decodes the backslash escapes in a TSV field. `what` is "key" or "value" and appears in the error message.
 [[nodiscard]] Answer<Bytes> unescape(std::string_view text, std::string_view what);
 // Returns true if the line is empty, or consists only of spaces or only of tabs. Such a line is not a record.

@@ -52,7 +52,7 @@ std::optional<RecordFormat> streamed_format(const std::string& first_lines, cons
     }
     if (*format == FileFormat::tsv) {
         const Answer<TsvVerdict> verdict = survey_all(lines, specified);
-        return verdict && verdict->plain ? std::optional(RecordFormat::tsv) : std::nullopt;
+        return verdict && verdict->is_export_format() ? std::optional(RecordFormat::tsv) : std::nullopt;
     }
     return is_json(*format) && !specified.speaks_of_table() && read_json_line(first)
                ? std::optional(RecordFormat::jsonl)
@@ -150,12 +150,12 @@ Answer<void> check_repeated_keys(const RecordInput& input) {
     }
 }
 
-// Returns true if `head` is a single line of TSV that only the next line can tell from a header row.
-bool needs_second_line(std::string_view head, const Dialect& specified) {
-    const std::size_t tab = head.find('\t');
-    const std::size_t end = head.find('\n');
-    return !specified.header && tab < end && end == head.rfind('\n') &&
-           could_name_columns(head.substr(0, tab), head.substr(tab + 1, end - tab - 1));
+std::string with_escaped_backslashes(std::string_view line) {
+    std::string escaped;
+    for (const char byte : line) {
+        escaped.append(byte == '\\' ? 2 : 1, byte);
+    }
+    return escaped;
 }
 
 Answer<void> understand_file(RecordInput& input, const std::string& name, Dialect dialect) {
@@ -168,8 +168,7 @@ Answer<void> understand_file(RecordInput& input, const std::string& name, Dialec
     LineReader lines = TRY(input.text.lines());
     if (format == FileFormat::tsv) {
         const TsvVerdict verdict = TRY(survey_all(std::move(lines), dialect));
-        input.reading.warnings.insert(input.reading.warnings.end(), verdict.warnings.begin(), verdict.warnings.end());
-        if (verdict.plain) {
+        if (verdict.is_export_format()) {
             take_as_it_is(input, RecordFormat::tsv);
             return verdict.is_sorted || is_standard_input ? Answer<void>() : check_repeated_keys(input);
         }
@@ -199,9 +198,6 @@ Answer<RecordInput> open_records(int descriptor, const std::string& name, const 
     }
     if (!input.size) {
         input.head = TRY(head_of_pipe(descriptor));
-        if (needs_second_line(input.head, specified)) {
-            input.head += TRY(head_of_pipe(descriptor));
-        }
         TRY(check_head_of_pipe(input.head));
         if (specified.skip == 0 && specified.encoding.empty() && encoding_of(input.head).value_or("no text").empty()) {
             const std::string first_lines = input.head.substr(0, input.head.rfind('\n') + 1);
@@ -238,7 +234,9 @@ Answer<std::optional<Record>> RecordReader::next() {
     if (head_bytes_ > 0) {  // Any other input has been checked as a whole, or is read with --exact.
         TRY(check_text(*line, lines_.number()));
     }
-    Answer<Record> record = read_record(*line, format_);
+    const bool has_escapes = TRY(survey_ ? check_streamed(*line) : Answer<bool>(true));
+    Answer<Record> record =
+        has_escapes ? read_record(*line, format_) : read_record(with_escaped_backslashes(*line), format_);
     // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.
     if (record && !lines_.terminated() && format_ == RecordFormat::tsv) {
         record = refuse_input(
@@ -247,32 +245,23 @@ Answer<std::optional<Record>> RecordReader::next() {
     if (!record) {
         return std::unexpected(in_line(lines_.number(), record.error()));
     }
-    if (survey_) {
-        TRY(check_streamed(*line));
-    }
     return std::move(*record);
 }
 
-Answer<void> RecordReader::check_streamed(std::string_view line) {
+Answer<bool> RecordReader::check_streamed(std::string_view line) {
     survey_->take(line, lines_.number());
     if (lines_.offset() <= head_bytes_) {
-        return {};
+        return true;
     }
     const Answer<TsvVerdict> verdict = survey_->verdict(specified_);
     if (verdict && verdict->plain) {
-        return {};
+        return verdict->escapes;
     }
     return refuse_in_line(
         lines_.number(),
         fmt::format("the pipe began as plain TSV, but is ambiguous from here on ({})",
                     verdict ? "it looks like spreadsheet output; import it from a file, or give --exact"
                             : verdict.error().message));
-}
-
-void RecordReader::add_warnings(Reading& reading) const {
-    if (survey_) {
-        reading.warnings = survey_->verdict(specified_).value_or(TsvVerdict()).warnings;
-    }
 }
 
 }  // namespace loyal::cli

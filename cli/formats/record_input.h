@@ -44,8 +44,6 @@ class RecordReader {
     [[nodiscard]] Answer<std::optional<Record>> next();
     [[nodiscard]] LineReader& lines() { return lines_; }
     [[nodiscard]] const LineReader& lines() const { return lines_; }
-    // Adds the warnings about a streamed TSV input to `reading`. Call this after the whole pipe has been read.
-    void add_warnings(Reading& reading) const;
 
  private:
     RecordReader(LineReader lines, const RecordInput& input)
@@ -53,8 +51,9 @@ class RecordReader {
           format_(input.format),
           specified_(input.specified),
           head_bytes_(input.head.size()) {}
-    // Fails if `line` contradicts the format that was detected from the start of the pipe.
-    [[nodiscard]] Answer<void> check_streamed(std::string_view line);
+    // Fails if `line` contradicts the format that was detected from the start of the pipe. Returns false if the
+    // line's backslashes are data.
+    [[nodiscard]] Answer<bool> check_streamed(std::string_view line);
 
     LineReader lines_;
     RecordFormat format_;

@@ -1,6 +1,7 @@
 #include "cli/formats/table_records.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -56,7 +57,7 @@ class TableRecords {
     [[nodiscard]] Answer<void> take(const TableRow& row) {
         if (first_line_ == 0) {
             first_line_ = row.line;
-            TRY(choose_columns(row));
+            TRY(take_first_row(row));
             if (has_header_) {
                 return {};
             }
@@ -67,7 +68,6 @@ class TableRecords {
         // With other columns before the key, the row's first quote says nothing about the key.
         const bool deliberate = row.deliberate && key_ == 0;
         TRY(deliberate ? Answer<void>() : check_fields(key, value, row.line));
-        header_signs_.take(key, value);
         ++records_;
         if (is_padded(value) && !deliberate) {
             padded_.see(row.line);
@@ -92,8 +92,8 @@ class TableRecords {
     }
 
     [[nodiscard]] Answer<Reading> finish(const LineTally& comments) {
-        if (!dialect_.header && !has_header_ && header_signs_.may_be_header(KeyOrder::any)) {
-            return refuse_in_line(first_line_, header_signs_.hint());
+        if (header_prompt_) {  // It comes last, because a header row further down has a better remedy.
+            return refuse_in_line(first_line_, *header_prompt_);
         }
         if (!dialect_.trim && 2 * padded_.count > records_) {
             return refuse_in_line(
@@ -142,7 +142,7 @@ class TableRecords {
         return column_named(first, word);
     }
 
-    [[nodiscard]] Answer<void> choose_columns(const TableRow& first) {
+    [[nodiscard]] Answer<void> take_first_row(const TableRow& first) {
         std::vector<std::string> columns = dialect_.columns;
         named_ = dialect_.header.value_or(true) && column_named(first, "key") && column_named(first, "value");
         if (columns.empty() && named_) {
@@ -152,7 +152,13 @@ class TableRecords {
             key_ = TRY(column_of(first, columns.front()));
             value_ = TRY(column_of(first, columns.back()));
         }
-        has_header_ = dialect_.header.value_or(named_);
+        const RowKind kind = named_ ? RowKind::header : kind_of_row(first.fields[key_], first.fields[value_]);
+        has_header_ = dialect_.header.value_or(kind == RowKind::header);
+        if (has_header_) {
+            header_ = {first.fields[key_], first.fields[value_]};
+        } else if (!dialect_.header && kind == RowKind::ambiguous) {
+            header_prompt_ = header_prompt(first.fields[key_], first.fields[value_]);
+        }
         has_row_numbers_ = named_ && (first.fields.front().empty() || first.fields.front() == "#");
         return {};
     }
@@ -171,13 +177,20 @@ class TableRecords {
         return {};
     }
 
+    [[nodiscard]] bool is_misplaced_header(const std::string& key, const std::string& value) const {
+        if (!has_header_) {
+            return kind_of_row(key, value) == RowKind::header;
+        }
+        return is_key_value_header(key, value) || (key == header_.first && value == header_.second);
+    }
+
     [[nodiscard]] Answer<void> check_fields(const std::string& key, const std::string& value,
                                             std::uint64_t line) const {
         if (key.starts_with(utf8_mark)) {
             return refuse_input(
                 "unexpected byte order mark, probably from concatenating two files; import each file separately");
         }
-        if (!dialect_.header && is_header_row(key, value)) {
+        if (!dialect_.header && is_misplaced_header(key, value)) {
             return refuse_input(
                 has_header_ ? "the header row is repeated; remove this line, or give --header to import it as a record"
                             : fmt::format("found a header row after other rows; give --skip {} to skip those rows, or "
@@ -204,7 +217,8 @@ class TableRecords {
     std::uint64_t first_line_ = 0;
     LineTally padded_;  // values with leading or trailing spaces
     LineTally marked_;
-    HeaderSigns header_signs_;
+    std::pair<std::string, std::string> header_;  // the names of the key and value columns
+    std::optional<std::string> header_prompt_;    // set if the first row is ambiguous
     Reading reading_;
 };
 

@@ -3,17 +3,13 @@
 // I/O.
 #pragma once
 
-#include <span>
 #include <string>
 
 #include "cli/formats/record.h"
 
 namespace loyal::cli {
 
-// Returns one line without its newline. With `escape_start`, the first byte of the key is always escaped.
-[[nodiscard]] std::string write_tsv_line(const Record& record, bool escape_start);
-// Returns true if the first line of a file that starts with `records` needs `escape_start`, because it could be a
-// header row or the start of another format. `more` is true if further records may follow.
-[[nodiscard]] bool is_ambiguous_start(std::span<const Record> records, bool more);
+// Returns one line without its newline. `is_first` is true for the first line of a file.
+[[nodiscard]] std::string write_tsv_line(const Record& record, bool is_first);
 
 }  // namespace loyal::cli

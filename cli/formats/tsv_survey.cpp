@@ -1,10 +1,11 @@
 #include "cli/formats/tsv_survey.h"
 
 #include <algorithm>
-#include <cctype>
 
 #include <fmt/format.h>
 
+#include "cli/formats/header_row.h"
+#include "cli/formats/line_reader.h"
 #include "cli/formats/record_format.h"
 
 namespace loyal::cli {
@@ -13,7 +14,7 @@ namespace {
 
 constexpr std::size_t nowhere = std::string_view::npos;
 
-// Returns the byte at `at`, or 0 if `at` is out of range, including an index that wrapped below zero.
+// Returns the byte at `at`, or 0 if `at` is out of range.
 unsigned char byte_at(std::string_view text, std::size_t at) {
     return at < text.size() ? static_cast<unsigned char>(text[at]) : 0;
 }
@@ -26,17 +27,7 @@ std::size_t closing_quote_in(std::string_view field, std::size_t from) {
     return at;
 }
 
-void warn_of(TsvVerdict& verdict, std::uint64_t line, std::string_view what) {
-    verdict.warnings.push_back(fmt::format("line {}: {}", line, what));
-}
-
 }  // namespace
-
-bool follows_drive(std::string_view field, std::size_t at) {
-    return byte_at(field, at - 1) == ':' && std::isalpha(byte_at(field, at - 2)) != 0 &&
-           std::isalnum(byte_at(field, at - 3)) == 0 && byte_at(field, at + 1) != '\\' &&
-           std::isalnum(byte_at(field, at + 2)) != 0;
-}
 
 bool could_be_quoted(std::string_view field) {
     return field.starts_with('"') && closing_quote_in(field, 1) >= field.size() - 1;
@@ -76,21 +67,20 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
     if (stored_key <= last_key_) {
         see(unsorted_);
     }
-    if (stored_key < last_key_) {
-        see(descending_);
-    }
     last_key_ = std::move(stored_key);
-    header_signs_.take(key, value);
-    if (is_header_row(key, value)) {
+    const RowKind kind = kind_of_row(key, value);
+    if (kind == RowKind::header) {
         see(header_);
+    } else if (kind == RowKind::ambiguous && rows_.count == 1) {
+        header_prompt_ = header_prompt(key, value);
     }
+    look_at_backslashes(line);
     if (std::ranges::any_of(line, [](unsigned char byte) { return byte < ' ' && byte != '\t'; })) {
         see(control_);
     }
     for (std::size_t begin = 0; begin < line.size();) {
         const std::string_view field = line.substr(begin, line.find('\t', begin) - begin);
         look_at_quotes(field, begin == 0);
-        look_at_backslashes(field);
         begin += field.size() + 1;
     }
 }
@@ -122,121 +112,74 @@ void TsvSurvey::look_at_quotes(std::string_view field, bool is_key) {
     }
 }
 
-void TsvSurvey::look_at_backslashes(std::string_view field) {
-    const std::size_t first = field.find('\\');
-    if (first == nowhere) {
-        return;
-    }
-    const bool can_be_escaped = unescape(field, "").has_value();
-    if (!can_be_escaped) {
-        see(bad_escape_);
-    }
-    if (follows_drive(field, first)) {
-        see(windows_path_);
-    } else if (can_be_escaped) {
-        see(escape_);
+void TsvSurvey::look_at_backslashes(std::string_view line) {
+    for (std::size_t at = line.find('\\'); at != nowhere; at = line.find('\\', at + 1)) {
+        if (line.substr(at + 1, 1).find_first_of("tn\\") != nowhere) {
+            see(short_escape_);
+        } else {
+            see(starts_with_hex_escape(line.substr(at)) ? hex_escape_ : bare_backslash_);
+        }
     }
 }
 
-Answer<void> TsvSurvey::doubt(TsvVerdict& verdict, const Sign& sign, const std::string& what) const {
-    if (unsorted_) {
-        return refuse_in_line(sign.first_line, what);
+Answer<bool> TsvSurvey::has_quotes(bool saved) const {
+    const bool all_well_formed = !bare_quote_ && !in_quotes_;
+    if ((long_quote_ && (narrow_ || wide_ || (crlf_ && all_well_formed))) || (cr_ && (quoted_ || bare_quote_))) {
+        return true;
     }
-    warn_of(verdict, sign.first_line, "read byte for byte as an export, although " + what);
-    return {};
+    if (!quoted_ || (!saved && !all_well_formed)) {
+        return false;
+    }
+    if (all_well_formed && (quoted_key_.count + header_.count >= rows_.count || (saved && !needless_quotes_))) {
+        return true;
+    }
+    return refuse_in_line(quoted_.first_line,
+                          "the quotes could be spreadsheet quoting or part of the data; give --quotes to remove them, "
+                          "or --no-quotes to keep them");
 }
 
-Answer<void> TsvSurvey::assess_line_endings(TsvVerdict& verdict) const {
-    if (crlf_ && (unsorted_ || crlf_.count >= lf_.count)) {
+Answer<bool> TsvSurvey::has_escapes(bool saved) const {
+    const bool can_be_export = !saved && !bare_backslash_;
+    if (short_escape_ || (hex_escape_ && !can_be_export)) {
+        return refuse_in_line(
+            (short_escape_ ? short_escape_ : hex_escape_).first_line,
+            R"(a backslash could be data, as in CORP\tom, or start an escape (\t, \n, \\ or \x{HH}); )"
+            "give --no-escapes to keep backslashes, or --escapes to decode them");
+    }
+    return can_be_export;
+}
+
+Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
+    // Control characters indicate binary data, in which apparent quotes and line endings are probably data too.
+    const bool binary = static_cast<bool>(control_);
+    const bool other_ends = !lf_ && (cr_ || crlf_.count > (binary ? 1U : 0U));
+    const bool has_header = specified.header.value_or(static_cast<bool>(header_));
+    const bool starts_wide = wide_ && wide_.first_line == rows_.first_line;
+    const bool saved = other_ends || has_header || starts_wide || !specified.encoding.empty();
+    const bool is_text = saved || !binary;
+
+    TsvVerdict verdict;
+    verdict.is_sorted = !unsorted_;
+    verdict.quotes = TRY(is_text && !specified.quotes ? has_quotes(saved) : Answer<bool>(specified.quotes == true));
+    verdict.escapes = TRY(specified.escapes ? Answer<bool>(*specified.escapes) : has_escapes(saved || verdict.quotes));
+    verdict.plain = !saved && !verdict.quotes && specified.columns.empty() && !specified.trim.value_or(false) &&
+                    !comment_ && !specified.comments.value_or(false) && !specified.apostrophes.value_or(false);
+    if (!verdict.plain) {
+        return verdict;
+    }
+    if (hash_key_ && !specified.comments) {
+        return refuse_in_line(
+            hash_key_.first_line,
+            "this line could be a comment; give --comments to skip such lines, or --no-comments to import them");
+    }
+    if (is_text && crlf_) {
         return refuse_in_line(crlf_.first_line,
                               fmt::format("this line ends with CRLF, but line {} ends with LF; make the line endings "
                                           "consistent, or give --exact if the carriage return is part of the value",
                                           lf_.first_line));
     }
-    if (crlf_) {
-        warn_of(verdict, crlf_.first_line,
-                "most lines do not end with CRLF, so this carriage return is imported as part of the value");
-    }
-    return {};
-}
-
-Answer<void> TsvSurvey::assess_quotes(TsvVerdict& verdict, bool saved) const {
-    const bool all_well_formed = !bare_quote_ && !in_quotes_;
-    if ((long_quote_ && (narrow_ || wide_ || (crlf_ && all_well_formed))) || (cr_ && (quoted_ || bare_quote_))) {
-        verdict.quotes = true;
-        return {};
-    }
-    if (!quoted_) {
-        return {};
-    }
-    constexpr const char* either =
-        "the quotes could be spreadsheet quoting or part of the data; give --quotes to remove them, or --no-quotes to "
-        "keep them";
-    if (all_well_formed && (quoted_key_.count + header_.count >= rows_.count || (saved && !needless_quotes_))) {
-        verdict.quotes = true;
-    } else if (saved || (all_well_formed && (doubled_quote_ || long_quote_))) {
-        return refuse_in_line(quoted_.first_line, either);
-    } else if (all_well_formed) {
-        return doubt(verdict, quoted_, either);
-    }
-    return {};
-}
-
-Answer<void> TsvSurvey::assess_backslashes(TsvVerdict& verdict, bool saved) const {
-    const bool paths_alone = windows_path_ && !escape_;
-    if (verdict.quotes || (bad_escape_ && (saved || paths_alone)) || (saved && !escape_)) {
-        verdict.escapes = false;
-    } else if (saved || paths_alone || (windows_path_ && unsorted_)) {
-        return refuse_in_line((windows_path_ ? windows_path_ : escape_).first_line,
-                              R"(a backslash could be literal, as in a path, or start an escape (\t, \n or \\); )"
-                              "give --no-escapes to keep backslashes, or --escapes to decode them");
-    } else if (windows_path_ || (escape_ && (unsorted_ || rows_.count == 1))) {
-        warn_of(verdict, (windows_path_ ? windows_path_ : escape_).first_line,
-                R"(\t, \n and \\ are decoded as tab, newline and backslash; give --no-escapes to keep them unchanged)");
-    }
-    return {};
-}
-
-Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
-    const auto in_first_row = [this](const Sign& sign) { return sign && sign.first_line == rows_.first_line; };
-    // Control characters indicate binary data, in which apparent quotes and line endings are probably data too.
-    const bool binary = static_cast<bool>(control_);
-    const bool other_ends = !lf_ && (cr_ || crlf_.count > (binary ? 1U : 0U));
-    const bool has_header =
-        specified.header.value_or(header_ && (unsorted_ || (in_first_row(header_) && !binary && rows_.count > 1)));
-    const bool saved = other_ends || has_header || in_first_row(wide_) || !specified.encoding.empty();
-    const bool is_text = saved || !binary;
-
-    TsvVerdict verdict;
-    verdict.is_sorted = !unsorted_;
-    verdict.quotes = specified.quotes.value_or(false);
-    verdict.escapes = specified.escapes.value_or(true);
-    if (is_text && !specified.quotes) {
-        TRY(assess_quotes(verdict, saved));
-    }
-    if (is_text && !specified.escapes) {
-        TRY(assess_backslashes(verdict, saved));
-    }
-    verdict.plain = !saved && !verdict.quotes && verdict.escapes && specified.columns.empty() &&
-                    !specified.trim.value_or(false) && !comment_ && !specified.comments.value_or(false) &&
-                    !specified.apostrophes.value_or(false);
-    if (!verdict.plain) {
-        return verdict;
-    }
-    if (hash_key_ && !specified.comments) {
-        TRY(doubt(verdict, hash_key_,
-                  "this line could be a comment; give --comments to skip such lines, or --no-comments to import them"));
-    }
-    if (is_text) {
-        TRY(assess_line_endings(verdict));
-    }
-    if (!specified.header &&
-        (in_first_row(header_) || header_signs_.may_be_header(descending_ ? KeyOrder::any : KeyOrder::ascending))) {
-        return refuse_in_line(rows_.first_line, header_signs_.hint());
-    }
-    if (!specified.header && header_) {
-        TRY(doubt(verdict, header_,
-                  "this line could be a header row; give --skip N to skip N lines, or --no-header to import it"));
+    if (header_prompt_ && !specified.header) {
+        return refuse_in_line(rows_.first_line, *header_prompt_);
     }
     return verdict;
 }

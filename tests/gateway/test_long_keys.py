@@ -39,7 +39,7 @@ def test_state_format_2_rejects_keys_over_480_bytes(tmp_path: Path, at_end: cont
     gateway = cluster.gateway()
     key = "k" * 481
     records = tmp_path / "records.tsv"
-    records.write_text(f"{key}\tv\n")
+    records.write_text(f"{key}\t1\n")
     for line in (f"put {key} v", f"get {key}", f"del {key}", f"watch {key}", f"lock {key} -- true",
                  f"import {records}"):
         error = cluster.loyal(line, code=2)

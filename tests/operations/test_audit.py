@@ -164,7 +164,7 @@ def test_a_blocked_audit_log_does_not_stop_the_replica(tmp_path, at_end):
     pipe = cluster.folder / "pipe"
     os.mkfifo(pipe)
     first.reload('[audit]\nfile = "pipe"\nprefixes = [""]\n')
-    cluster.loyal("import - --format tsv", stdin="".join(f"k{i}\tv\n" for i in range(2000)))
+    cluster.loyal("import - --no-header", stdin="".join(f"k{i}\tv\n" for i in range(2000)))
     cluster.loyal("put end v")
     height = cluster.status()[1]["executed"]
     soon(lambda: cluster.status()[0]["executed"] >= height)

@@ -19,7 +19,8 @@ MISLEADING = [
     {b"city": b"size", b"paris": b"2", b"rome": b"3"}, {b"\xef\xbb\xbfa": b"1"}, {b"\xff\xfea\0": b"\0b\0"},
     {b"a\0b\0c\0d\0": b"\0e\0"}, {b"M\xfcnchen": b"K\xf6ln"}, {b"p": b"C:\temp"}, {b"p": b"a:\nb1"}, {b"sep=": b""},
     {b'{"key":"a",': b'"value":"b"}'}, {b"{}": b""}, {b"LKVBACK1": b"1"}, {b"PK\x03\x04": b""}, {b"# a, b": b""},
-    {b"A=1": b"'=2"}, {}, {b"Ab": b"c", b"key": b"value"}]
+    {b"A=1": b"'=2"}, {}, {b"Ab": b"c", b"key": b"value"}, {b"name": b"value"}, {b"alpha2": b"English"},
+    {b"a/1": b"1", b"name": b"value"}, {b"u/1": rb"CORP\tom", b"u/2": b"\t\n"}]
 
 
 def loyal(cluster, *words, stdin=b""):
@@ -74,8 +75,13 @@ def test_arbitrary_keys_and_values_come_back_from_every_format_with_default_opti
             assert stored(shared_cluster) == store, file.read_bytes()
 
 
+def test_a_tsv_export_has_only_hexadecimal_escapes(shared_cluster):
+    replace_all(shared_cluster, {b"u/1": b"\t\n\\"})
+    assert loyal(shared_cluster, "export") == b"u/1\t" + rb"\x{09}\x{0a}\x{5c}" + b"\n"
+
+
 def test_a_tsv_export_leaves_ordinary_text_unescaped(shared_cluster):
-    store = {b"greeting": b"hello", b"u/1": '{"name":"Jürgen"}'.encode(), b"u/2": b'"Al" <al@example.org>'}
+    store = {b"app/greeting": b"hello", b"u/1": '{"name":"Jürgen"}'.encode(), b"u/2": b'"Al" <al@example.org>'}
     replace_all(shared_cluster, store)
     assert loyal(shared_cluster, "export") == b"".join(b"%s\t%s\n" % record for record in store.items())
 
@@ -109,8 +115,11 @@ def test_an_import_fails_at_a_leased_key_until_an_option_skips_or_keeps_it(share
     ("in.json", '[{"key":"1","value":"a"},{"key":"1","value":"c"}]', "--last-wins", {"1": "c"}),
     ("in.csv", "Stadt,Land\nBonn,DE\n", "--header", {"Bonn": "DE"}),
     ("in.tsv", "Stadt\tLand\nBonn\tDE\n", "--header", {"Bonn": "DE"}),
+    ("in.csv", "alpha2,English\nde,German\n", "--header", {"de": "German"}),
+    ("in.tsv", "u/1\tCORP\\tom\nu/2\tx\n", "--no-escapes", {"u/1": "CORP\\tom", "u/2": "x"}),
+    ("in.tsv", "u/1\t1\\n2\nu/2\tx\n", "--escapes", {"u/1": "1\n2", "u/2": "x"}),
     ("in.tsv", "id\tcity\nu1\tBonn\n", "--no-header", {"id": "city", "u1": "Bonn"}),
-    ("in.tsv", 'b\t"x, y"\na\t1\n', "--quotes", {"b": "x, y", "a": "1"}),
+    ("in.tsv", 'b/1\t"x, y"\na\t1\n', "--quotes", {"b/1": "x, y", "a": "1"}),
     ("in.tsv", "b\t1\n# a\t2\n", "--comments", {"b": "1"}),
     ("in.csv", 'key,value\n"# a, b",\n', "--no-comments", {"# a, b": ""}),
     ("in.csv", "key,value,ttl\na,1,60\n", "--columns key,value", {"a": "1"}),
@@ -145,18 +154,18 @@ def test_a_consul_file_without_flags_is_decoded_only_on_request(tmp_path):
         assert dry_run(tmp_path, "kv.json", text) == {"a": "MQ=="}
 
 
-def test_a_tsv_export_without_hexadecimal_escapes_still_imports(tmp_path):
+def test_a_tsv_export_without_hexadecimal_escapes_imports_with_exact(tmp_path):
     text = 'greeting\thello\nk/1\t"quoted"\nk/2\tC:\\\\x{41}\\n\nk/3\tend\r\n'
-    assert dry_run(tmp_path, "old.tsv", text) == \
+    assert dry_run(tmp_path, "old.tsv", text, "--exact") == \
         {"greeting": "hello", "k/1": '"quoted"', "k/2": "C:\\x{41}\n", "k/3": "end\r"}
 
 
-@pytest.mark.parametrize("text", [b"color\tred\nsize\tbig\ncolor\tblue\n",
-                                  b'{"key":"color","value":"red"}\n{"key":"color","value":"blue"}\n'])
+@pytest.mark.parametrize("text", [b"ui/color\tred\nui/size\tbig\nui/color\tblue\n",
+                                  b'{"key":"ui/color","value":"red"}\n{"key":"ui/color","value":"blue"}\n'])
 def test_the_last_record_of_a_stream_wins(shared_cluster, text):
-    loyal(shared_cluster, "put", "color", "none")
+    loyal(shared_cluster, "put", "ui/color", "none")
     loyal(shared_cluster, "import", "-", stdin=text)
-    assert stored(shared_cluster)[b"color"] == b"blue"
+    assert stored(shared_cluster)[b"ui/color"] == b"blue"
 
 
 def test_a_stream_stops_before_a_line_that_contradicts_its_start(jobs):

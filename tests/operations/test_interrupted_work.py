@@ -18,7 +18,7 @@ def interrupt_when(jobs, line, is_under_way, **options):
 
 
 def fill(cluster, prefix, count):
-    cluster.loyal("import -", stdin="".join(f"{prefix}{number:06}\tv\n" for number in range(count)))
+    cluster.loyal("import - --no-header", stdin="".join(f"{prefix}{number:06}\tv\n" for number in range(count)))
 
 
 def test_an_interrupted_delete_says_how_many_keys_it_has_deleted(cluster, tmp_path, at_end):

@@ -55,7 +55,7 @@ TEST(BackupAndRestore, backup_and_export_can_stream_to_stdout_and_fail_on_a_brok
         return run({"/bin/bash", "-c", R"(set -o pipefail; cd "$1"; loyal() { "$0" --cluster "$PWD" "$@"; }; )" + line,
                     (program_directory() / "loyal").string(), cluster.directory().string()});
     };
-    EXPECT_EQ(in_shell("loyal export - | cat").out, "k\tv\n");
+    EXPECT_EQ(in_shell("loyal export - | cat").out, "\\x{6b}\tv\n");
     const Ran taken = in_shell("loyal backup - | cat > piped.lkv && loyal backup verify piped.lkv -w json");
     ASSERT_EQ(taken.exit, 0) << taken.error;
     EXPECT_EQ(json::parse(taken.out)["keys"], 1);

@@ -58,14 +58,14 @@ TEST_F(CliImportExportTest, export_escapes_carriage_returns_that_an_exact_import
 }
 
 TEST_F(CliImportExportTest, csv_and_json_exports_round_trip_through_import_and_an_xlsx_file_name_is_refused) {
-    const std::string text = "a\t=1+1\nb\t-5\nc\t\\x{ff}\n";
+    const std::string text = "a/1\t=1+1\nb\t-5\nc\t\\x{ff}\n";
     ASSERT_EQ(cluster_.loyal({"import", "-", "--exact"}, text).exit, 0);
-    EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na,'=1+1\nb,-5\nc,'base64:/w==\n");
+    EXPECT_EQ(cluster_.loyal({"export", "--format", "csv"}).out, "key,value\na/1,'=1+1\nb,-5\nc,'base64:/w==\n");
     EXPECT_EQ(json::parse(cluster_.loyal({"export", "--format", "json"}).out).size(), 3U);
     EXPECT_EQ(cluster_.loyal({"export", cluster_.path("all.xlsx")}).exit, 2);
     for (const char* name : {"all.csv", "all.json"}) {
         ASSERT_EQ(cluster_.loyal({"export", cluster_.path(name)}).exit, 0);
-        ASSERT_EQ(cluster_.loyal({"import", "-"}, "a\t\nb\t\nc\t\n").exit, 0);
+        ASSERT_EQ(cluster_.loyal({"import", "-"}, "a/1\t\nb\t\nc\t\n").exit, 0);
         EXPECT_THAT(cluster_.loyal({"import", cluster_.path(name)}).error, ::testing::Not(HasSubstr("TSV")));
         EXPECT_EQ(cluster_.loyal({"export"}).out, text);
     }

@@ -19,7 +19,7 @@ std::string records(std::size_t count) {
     std::string text;
     for (std::size_t i = 0; i < count; ++i) {
         char line[80];
-        std::snprintf(line, sizeof line, "key-%07zu\tvalue %zu \\t \\\\ \xC3\xA4 \\x{ff}\n", i, i * i);
+        std::snprintf(line, sizeof line, "key-%07zu\tvalue %zu \\x{09} \\x{5c} \xC3\xA4 \\x{ff}\n", i, i * i);
         text += line;
     }
     return text;
@@ -73,7 +73,7 @@ TEST_F(CliImportExportResumeTest, a_killed_csv_import_resumes_only_with_the_same
     std::string text;
     for (int i = 100'000; i < 200'000; ++i) {
         sheet += std::to_string(i) + ";\"two\nlines\"\r\n";
-        text += std::to_string(i) + "\ttwo\\nlines\n";
+        text += std::to_string(i) + "\ttwo\\x{0a}lines\n";
     }
     write_text(input_, sheet);
     const auto import = cluster_.start_loyal({"import", input_, "--resume", state_});
@@ -135,10 +135,10 @@ TEST_F(CliImportExportResumeTest, an_import_resumes_with_a_corrected_file_but_no
         EXPECT_THAT(ran.error, HasSubstr(why));
     };
     std::string changed = records(60'000);
-    changed[stored - 2] = 'X';
+    changed[changed.rfind("value", stored)] = 'X';
     write_text(input_, changed);
     refused("bytes already imported");
-    write_text(input_, changed.substr(0, changed.rfind('\n', stored / 2) + 1));
+    write_text(input_, records(state["line"].get<std::size_t>() / 2));
     refused("bytes already imported");
     EXPECT_EQ(read_text(state_), left);
     json foreign = state;

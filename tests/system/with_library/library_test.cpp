@@ -100,7 +100,7 @@ TEST_F(ClientLibraryEndToEnd, the_if_unchanged_condition_fails_after_any_write_t
 TEST_F(ClientLibraryEndToEnd, a_paginated_range_read_stays_at_one_revision_and_handles_keys_of_maximum_length) {
     std::string records;
     for (int i = 0; i < 2'100; ++i) {
-        records += fmt::format("k{:04095}\tv\n", i);
+        records += fmt::format("k/{:04094}\tv\n", i);
     }
     ASSERT_EQ(cluster.loyal({"import", "-"}, records).exit, 0);
     EXPECT_TRUE(cluster.loyal({"export"}).out == records);

@@ -37,10 +37,10 @@ TEST(CliImportThirdPartyFiles, import_skips_comments_and_requires_an_option_for_
     EXPECT_THAT(read(doubtful), asks(2, "--comments"));
     EXPECT_EQ(read(doubtful, with(&Dialect::comments, true)), "<a|1>");
     EXPECT_EQ(read(doubtful, with(&Dialect::comments, false)), "<a|1><#ff0000|2>");
-    EXPECT_EQ(read("\"#a\",\"1\n# 2\"\n"), "<#a|1\n# 2>");
+    EXPECT_EQ(read("\"#a\",\"1\n# 2\"\n", with(&Dialect::header, false)), "<#a|1\n# 2>");
     EXPECT_THAT(read("# key,value\na,1\n", with(&Dialect::header, true)), asks(1, "--no-comments"));
     EXPECT_THAT(read("#,key,value\n1,a,1\n"), StartsWith("<a|1>"));
-    EXPECT_THAT(read("# a\t1\nb\t2\n"), warns("<# a|1><b|2>", "--comments")) << "it may be an export";
+    EXPECT_THAT(read("# a\t1\nb\t2\n"), asks(1, "--comments"));
 }
 
 TEST(CliImportThirdPartyFiles, import_requires_an_option_if_a_comment_could_be_a_data_row) {
@@ -96,8 +96,8 @@ TEST(CliImportThirdPartyFiles, input_valid_as_both_env_and_csv_needs_a_file_exte
     for (const char* text : {"CN=alice,admin\nCN=bob,user\n", "CN=alice;admin\n#a;b\nCN=bob;user\n"}) {
         EXPECT_THAT(read(text, {}, "users.txt"), asks(1, "--format env or --format csv")) << text;
     }
-    const char* users = "CN=alice,admin\nCN=bob,user\n";
-    const auto is_table = StartsWith("<CN=alice|admin><CN=bob|user>");
+    const char* users = "CN=alice,1\nCN=bob,2\n";
+    const auto is_table = StartsWith("<CN=alice|1><CN=bob|2>");
     EXPECT_THAT(read(users, {}, "users.csv"), is_table);
     EXPECT_THAT(read(users, with(&Dialect::format, FileFormat::csv)), is_table);
     EXPECT_THAT(read(users, with(&Dialect::header, false)), is_table);
@@ -129,30 +129,30 @@ TEST(CliImportThirdPartyFiles, consul_exports_are_imported_with_decoded_values) 
 
 TEST(CliImportThirdPartyFiles, encodings_such_as_latin1_are_decoded_as_their_windows_code_page) {
     const auto as = [](const char* encoding, const std::string& value) {
-        return read("k," + value + "\n", with(&Dialect::encoding, encoding));
+        return read("k/1," + value + "\n", with(&Dialect::encoding, encoding));
     };
-    EXPECT_THAT(read("k,\x81\xA0\n"), HasSubstr("cp932"));
-    EXPECT_EQ(as("Shift_JIS", "C:\\dir~\x81\xA0"), "<k|C:\\dir~□>");
-    EXPECT_EQ(as("latin1", "5 \x80"), "<k|5 €>");
-    EXPECT_EQ(as("gb2312", "\x81\x40"), "<k|丂>");
-    EXPECT_EQ(as("euc-kr", "\x81\x41"), "<k|갂>");
-    EXPECT_EQ(as("latin1", "\xFC"), "<k|ü>");
-    EXPECT_EQ(as("big5", "\\~\xB3\x5C"), "<k|\\~許>");
-    EXPECT_EQ(as("utf8", "ü"), "<k|ü>");
-    EXPECT_EQ(as("shift_jis//", "\\"), "<k|¥>");
-    EXPECT_EQ(as("latin1", "ü"), "<k|Ã¼>") << "the option is not second-guessed";
+    EXPECT_THAT(read("k/1,\x81\xA0\n"), HasSubstr("cp932"));
+    EXPECT_EQ(as("Shift_JIS", "C:\\dir~\x81\xA0"), "<k/1|C:\\dir~□>");
+    EXPECT_EQ(as("latin1", "5 \x80"), "<k/1|5 €>");
+    EXPECT_EQ(as("gb2312", "\x81\x40"), "<k/1|丂>");
+    EXPECT_EQ(as("euc-kr", "\x81\x41"), "<k/1|갂>");
+    EXPECT_EQ(as("latin1", "\xFC"), "<k/1|ü>");
+    EXPECT_EQ(as("big5", "\\~\xB3\x5C"), "<k/1|\\~許>");
+    EXPECT_EQ(as("utf8", "ü"), "<k/1|ü>");
+    EXPECT_EQ(as("shift_jis//", "\\"), "<k/1|¥>");
+    EXPECT_EQ(as("latin1", "ü"), "<k/1|Ã¼>") << "the option is not second-guessed";
 }
 
 TEST(CliImportThirdPartyFiles, bytes_undefined_in_the_windows_code_page_need_the_strict_iso_encoding) {
     const Dialect latin1 = with(&Dialect::encoding, "latin1");
     for (const char byte : std::string("\x81\x8D\x8F\x90\x9D")) {
-        const std::string text = std::string("k,\xFC") + byte + "\n";
+        const std::string text = std::string("k/1,\xFC") + byte + "\n";
         EXPECT_THAT(read(text, latin1), asks(1, "latin1//"));
-        EXPECT_EQ(read(text, with(&Dialect::encoding, "latin1//")), shown("k", std::string("ü\xC2") + byte));
+        EXPECT_EQ(read(text, with(&Dialect::encoding, "latin1//")), shown("k/1", std::string("ü\xC2") + byte));
     }
-    EXPECT_THAT(read("k,\x8E\n", with(&Dialect::encoding, "latin5")), asks(1, "latin5//"));
-    EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "windows-1252")), asks(1, "not valid windows-1252"));
-    EXPECT_THAT(read("k,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
+    EXPECT_THAT(read("k/1,\x8E\n", with(&Dialect::encoding, "latin5")), asks(1, "latin5//"));
+    EXPECT_THAT(read("k/1,\x81\n", with(&Dialect::encoding, "windows-1252")), asks(1, "not valid windows-1252"));
+    EXPECT_THAT(read("k/1,\x81\n", with(&Dialect::encoding, "shift_jis")), asks(1, "not valid cp932"));
 }
 
 TEST(CliImportThirdPartyFiles, import_refuses_an_oversized_value_or_row_before_parsing_to_the_end_of_the_input) {
@@ -189,7 +189,7 @@ TEST(CliExportFormats, the_file_extension_selects_the_export_format_and_unsuppor
 
 TEST(CliExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_yaml_file_extension) {
     for (const char* name : {"all.csv", "all.env", "all.yaml", "all"}) {
-        EXPECT_THAT(read("#a\t1\nb\t'=2\n", {}, name), StartsWith("<#a|1><b|'=2>")) << name;
+        EXPECT_THAT(read("\\x{23}a\t1\nb\t'=2\n", {}, name), StartsWith("<#a|1><b|'=2>")) << name;
         EXPECT_THAT(read("A=1,2\t1\nb\t2\n", {}, name), StartsWith("<A=1,2|1><b|2>")) << name;
         EXPECT_THAT(read("a,\"b\t1\nc\t2\n", {}, name), StartsWith("<a,\"b|1><c|2>")) << name;
     }
@@ -199,7 +199,7 @@ TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_onl
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
     EXPECT_THAT(read("a,'=1\n"), asks(1, "--apostrophes"));
-    EXPECT_EQ(read("a,'=1\n", with(&Dialect::apostrophes, true)), "<a|=1>");
+    EXPECT_EQ(read("a/1,'=1\n", with(&Dialect::apostrophes, true)), "<a/1|=1>");
 }
 
 RC_GTEST_PROP(CliExportFormats, every_export_format_round_trips_through_import, ()) {
@@ -218,7 +218,7 @@ RC_GTEST_PROP(CliExportFormats, every_export_format_round_trips_through_import, 
     }
     for (const FileFormat format : {FileFormat::tsv, FileFormat::csv, FileFormat::jsonl, FileFormat::json}) {
         std::string file(export_opening(format));
-        file += (file.empty() ? "" : "\n") + export_entries(records, format, true, false);
+        file += (file.empty() ? "" : "\n") + export_entries(records, format, true);
         file += export_closing(format, store.empty());
         RC_LOG(file);
         const std::string outcome = read(file);

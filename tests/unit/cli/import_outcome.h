@@ -29,7 +29,6 @@ inline Answer<std::string> read_to_end(RecordInput& input) {
         }
         text += shown(text_of(record->key), text_of(record->value));
     }
-    reader.add_warnings(input.reading);
     for (const std::string& warning : input.reading.warnings) {
         text += " warning: " + warning;
     }

@@ -58,7 +58,8 @@ TEST(CliImportParser, a_legacy_encoding_requires_the_encoding_option) {
         EXPECT_THAT(read(text), asks(2, "--encoding")) << text;
         EXPECT_EQ(read(text, with(&Dialect::encoding, "windows-1252")), "<a/1|1><München|2>");
     }
-    EXPECT_EQ(read("k\t\x95\x5C\n", with(&Dialect::encoding, "cp932")), "<k|表>") << "its second byte is no backslash";
+    EXPECT_EQ(read("k/1\t\x95\x5C\n", with(&Dialect::encoding, "cp932")), "<k/1|表>")
+        << "its second byte is no backslash";
     EXPECT_THAT(read("k\tv\n", with(&Dialect::encoding, "klingon")), HasSubstr("unknown encoding klingon"));
     EXPECT_THAT(read(utf16(u"\uFEFFa\t1\nb\t2") + "\n"), asks(2, "truncated"));
     EXPECT_THAT(read("PK\x03\x04..."), HasSubstr("save the sheet as CSV"));
@@ -116,7 +117,7 @@ TEST(CliImportParser, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_q
     EXPECT_EQ(read("a/1\t\"x \"\"y\"\"\"\r\na/2\t\"1\n2\t3\"\r\n"), "<a/1|x \"y\"><a/2|1\n2\t3>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\r\n"), "<a/1|{\"n\":1}>");
     EXPECT_EQ(read("a/1\t{\"n\":1}\na/2\t\"text\"\n"), "<a/1|{\"n\":1}><a/2|\"text\">");
-    EXPECT_THAT(read("a\t\"text\"\n"), StartsWith("<a|\"text\"> warning: line 1: read byte for byte"));
+    EXPECT_THAT(read("a\t\"text\"\n"), asks(1, "--no-quotes"));
     EXPECT_EQ(read("key\tvalue\n\"a\tb\nc\"\t1\n"), "<a\tb\nc|1>") << "although each line has one tab";
     const char* either = "a/1\t1\na/2\t\"x \"\"y\"\"\"\n";
     EXPECT_THAT(read(either), asks(2, "--no-quotes"));
@@ -124,21 +125,45 @@ TEST(CliImportParser, spreadsheet_quoting_in_tsv_is_distinguished_from_literal_q
     EXPECT_EQ(read(either, with(&Dialect::quotes, false)), "<a/1|1><a/2|\"x \"\"y\"\"\">");
 }
 
-TEST(CliImportParser, backslashes_in_paths_are_distinguished_from_escapes) {
-    EXPECT_EQ(read("p/1\tC:\\Users\\anna\np/2\tC:\\temp\n"), "<p/1|C:\\Users\\anna><p/2|C:\\temp>");
-    EXPECT_EQ(read("p,C:\\temp\\new\n"), "<p|C:\\temp\\new>");
-    EXPECT_EQ(read("p\tC:\\temp\\new\r\n"), "<p|C:\\temp\\new>");
-    EXPECT_EQ(read("p/1\tC:\\\\temp\np/2\t1\\n2\n"), "<p/1|C:\\temp><p/2|1\n2>");
-    EXPECT_THAT(read("p\tC:\\temp\n"), asks(1, "--no-escapes"));
-    EXPECT_THAT(read("p\t1\\n2\r\n"), asks(1, "--no-escapes"));
-    EXPECT_THAT(read("p\t\\d+\n"), asks(1, "--no-escapes"));
-    EXPECT_EQ(read("p\tC:\\temp\n", with(&Dialect::escapes, false)), "<p|C:\\temp>");
-    EXPECT_EQ(read("p\t1\\n2\r\n", with(&Dialect::escapes, true)), "<p|1\n2>");
+TEST(CliImportParser, a_backslash_that_could_be_an_escape_needs_an_option_in_any_order_of_the_rows) {
+    for (const std::string value :
+         {R"(CORP\tom)", R"(CORP\nina)", R"(\\nas\share)", R"(C:\Users\tom)", R"(\x{41}\d)"}) {
+        for (const std::string other : {"p/1", "p/3"}) {
+            for (const std::string end : {"\n", "\r\n"}) {
+                const std::string text = other + "\t\x01" + end + "p/2\t" + value + end;
+                EXPECT_THAT(read(text), asks(2, "--no-escapes")) << text;
+                EXPECT_EQ(read(text, with(&Dialect::escapes, false)), shown(other, "\x01") + shown("p/2", value));
+            }
+        }
+    }
+    for (const char* text : {"p/1\t1\\n2\\\\\n", "p/1\t1\\n2\\\\\r\n"}) {
+        EXPECT_EQ(read(text, with(&Dialect::escapes, true)), "<p/1|1\n2\\>");
+    }
+}
+
+TEST(CliImportParser, other_backslashes_need_no_option) {
+    EXPECT_EQ(read("p/1\tC:\\Users\\anna\np/2\t\\d+\\\n"), "<p/1|C:\\Users\\anna><p/2|\\d+\\>");
+    EXPECT_EQ(read("p/1,C:\\temp\\new\n"), "<p/1|C:\\temp\\new>");
+    EXPECT_EQ(read("p/2\tCORP\\x{5c}tom\np/1\t\\x{09}\n"), "<p/2|CORP\\tom><p/1|\t>");
+    EXPECT_THAT(read("p/1\t\\x{41}\r\n"), asks(1, "--no-escapes")) << "no export has CRLF";
+}
+
+TEST(CliImportParser, a_backslash_late_in_a_stream_follows_the_same_rule) {
+    const auto streamed = [](std::string_view rest) {
+        Pipe pipe("p/1\t1\n");
+        Answer<RecordInput> input = open_records(pipe.out.get(), "-", {});
+        EXPECT_EQ(write_all(pipe.in.get(), view_of(rest)), 0);
+        pipe.in = FileHandle();
+        const Answer<std::string> records = read_to_end(input.value());
+        return records ? *records : records.error().message;
+    };
+    EXPECT_EQ(streamed("p/2\tC:\\Users\n"), "<p/1|1><p/2|C:\\Users>");
+    EXPECT_THAT(streamed("p/2\tCORP\\tom\n"), asks(2, "--no-escapes"));
 }
 
 TEST(CliImportParser, mixed_line_endings_are_never_silently_accepted) {
     EXPECT_THAT(read("a/1\t1\na/2\t2\r\n"), asks(2, "CRLF"));
-    EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), HasSubstr("<a/2|2\r><a/3|3> warning: line 2"));
+    EXPECT_THAT(read("a/1\t1\na/2\t2\r\na/3\t3\n"), asks(2, "CRLF"));
 }
 
 TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_option) {
@@ -147,7 +172,7 @@ TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_
     EXPECT_EQ(read(cities, with(&Dialect::header, true)), "<Berlin|3755251>");
     EXPECT_EQ(read(cities, with(&Dialect::header, false)), "<city|population><Berlin|3755251>");
     EXPECT_THAT(read("city\tpopulation\nBerlin\t3755251\n"), asks(1, "--no-header"));
-    EXPECT_THAT(read("key\tvalue\n"), asks(1, "--no-header"));
+    EXPECT_EQ(read("key\tvalue\n"), "");
     EXPECT_EQ(read("key\tvalue\na\t\x1b\n"), "<a|\x1b>");
     EXPECT_THAT(read("Our report,\nanna,bert\n"), asks(1, "a title"));
     EXPECT_THAT(read("Report 7,\n,\nkey,value\na,1\n"), asks(3, "--skip 2"));
@@ -155,6 +180,32 @@ TEST(CliImportParser, a_first_csv_row_that_may_be_a_header_requires_an_explicit_
     EXPECT_EQ(read("Caf\xE9\nkey,value\na,\xC3\xA9\n", with(&Dialect::skip, 1U)), "<a|\xC3\xA9>");
     EXPECT_THAT(read("Report\nkey,value\na,\xE9\n", with(&Dialect::skip, 1U)), asks(3, "--encoding"));
     EXPECT_THAT(read("key,value\na,1\nkey,value\n"), asks(3, "the header row is repeated"));
+}
+
+TEST(CliImportParser, the_first_row_alone_decides_whether_it_is_a_header) {
+    using Rows = std::vector<std::pair<std::string, std::string>>;
+    for (const std::string delimiter : {",", "\t"}) {
+        const auto table = [&](const std::string& key, const std::string& value) {
+            return key + delimiter + value + "\nzz" + delimiter + "x\n";
+        };
+        for (const auto& [key, value] : Rows{{"name", "value"}, {"Setting", "Value"}, {"ID", "VALUE"}}) {
+            EXPECT_EQ(read(table(key, value)), "<zz|x>") << key;
+            EXPECT_THAT(read(table(key, value) + table(key, value)), asks(3, "repeated")) << key;
+        }
+        for (const auto& [key, value] :
+             Rows{{"adduser", "3.118ubuntu5"}, {"7", "seven"}, {"app/name", "shop"}, {"home", "https://example.org"}}) {
+            EXPECT_EQ(read(table(key, value)), shown(key, value) + "<zz|x>");
+        }
+        for (const auto& [key, value] : Rows{{"alpha2", "English"},
+                                             {"file", "sha256"},
+                                             {"country", "2024"},
+                                             {"Country/Region", "km/h"},
+                                             {"user", "2fa"},
+                                             {"value", "name"},
+                                             {"a", "b"}}) {
+            EXPECT_THAT(read(table(key, value)), AllOf(asks(1, "--no-header"), HasSubstr(key), HasSubstr(value)));
+        }
+    }
 }
 
 TEST(CliImportParser, columns_are_chosen_by_name_or_number) {
@@ -184,7 +235,7 @@ TEST(CliImportParser, ambiguous_or_malformed_csv_is_refused_with_the_line_number
     EXPECT_EQ(read("a , 1\nb, \" 2\"\n", with(&Dialect::trim, true)), "<a|1><b| 2>");
     EXPECT_EQ(read("a,b\t1\n", {}, "exported.csv"), "<a,b|1>");
     EXPECT_THAT(read("a,\"b\t1\"\n", {}, "SAVED.CSV"), asks(1, "--format csv or --format tsv"));
-    EXPECT_EQ(read("a,\"b\t1\"\nc,2\n", {}, "SAVED.CSV"), "<a|b\t1><c|2>");
+    EXPECT_EQ(read("a/1,\"b\t1\"\nc,2\n", {}, "SAVED.CSV"), "<a/1|b\t1><c|2>");
 }
 
 TEST(CliImportParser, json_numbers_keep_their_digits_and_duplicate_or_null_fields_are_rejected) {

@@ -167,7 +167,7 @@ TEST_F(CliImportExportResumePointTest, csv_and_json_exports_resume_from_any_byte
         {bytes_of("a"), bytes_of("1\n\"2\",\r\n")}, {bytes_of("b"), bytes_of("=1")}, {bytes_of("c"), bytes_of("\xFF")}};
     for (const FileFormat format : {FileFormat::csv, FileFormat::json}) {
         const auto from = [&](std::size_t first) {
-            return export_entries(std::span(records).subspan(first), format, first == 0, false) +
+            return export_entries(std::span(records).subspan(first), format, first == 0) +
                    std::string(export_closing(format, false));
         };
         const std::string whole = std::string(export_opening(format)) + "\n" + from(0);
