@@ -463,7 +463,7 @@ void add_import_command(CLI::App& app, CommandContext& context) {
     CLI::App* command =
         add_command(app, "import",
                     "Import keys and values from a file\n"
-                    "It reads TSV, CSV, JSON and .env files, and the exports of etcd and Consul",
+                    "It reads TSV, CSV, JSON, .env and .properties files, and the exports of etcd and Consul",
                     "loyal import packages.tsv\n  dpkg-query -W | loyal import -\n"
                     "  loyal import cities.csv --columns city,population --dry-run\n"
                     "  etcdctl get --prefix app/ -w json | loyal import -\n"

@@ -43,7 +43,7 @@ class EnvReader {
 
     [[nodiscard]] Answer<Reading> read(const OnRecord& on_record) {
         for (;;) {
-            const std::optional<std::string_view> line = TRY(next_line());
+            const std::optional<std::string_view> line = TRY(next_text_line(lines_));
             if (!line) {
                 return Reading{{"a .env file", dialect_.quotes.value_or(true) ? "quotes removed" : "quotes kept"}, {}};
             }
@@ -70,19 +70,6 @@ class EnvReader {
     }
 
  private:
-    [[nodiscard]] Answer<std::optional<std::string_view>> next_line() {
-        std::optional<std::string_view> line = TRY(lines_.next());
-        if (!line) {
-            return line;
-        }
-        line->remove_suffix(line->ends_with('\r') ? 1 : 0);
-        if (line->contains('\r')) {
-            return refuse_in_line(lines_.number(),
-                                  "the line contains a carriage return; save the file with LF or CRLF line endings");
-        }
-        return line;
-    }
-
     [[nodiscard]] Answer<std::string> value_from(std::string_view text) {
         const std::size_t first = text.find_first_not_of(" \t");
         if (dialect_.quotes.value_or(true) && first != std::string_view::npos &&
@@ -121,7 +108,7 @@ class EnvReader {
                                                           "missing closing quote",
                                                           limits::value_bytes_max));
             }
-            const std::optional<std::string_view> line = TRY(next_line());
+            const std::optional<std::string_view> line = TRY(next_text_line(lines_));
             if (!line) {
                 return refuse_in_line(start_,
                                       "a quote is not closed; close it, or give --no-quotes to keep it as data");
@@ -185,6 +172,19 @@ class EnvReader {
 };
 
 }  // namespace
+
+Answer<std::optional<std::string_view>> next_text_line(LineReader& lines) {
+    std::optional<std::string_view> line = TRY(lines.next());
+    if (!line) {
+        return line;
+    }
+    line->remove_suffix(line->ends_with('\r') ? 1 : 0);
+    if (line->contains('\r')) {
+        return refuse_in_line(lines.number(),
+                              "the line contains a carriage return; save the file with LF or CRLF line endings");
+    }
+    return line;
+}
 
 std::string_view assigned_name(std::string_view line) {
     const std::size_t equals = line.find('=');

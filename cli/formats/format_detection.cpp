@@ -25,6 +25,17 @@ bool assigns_variable(std::string_view line) {
     return !name.empty() && std::ranges::none_of(name, [](char c) { return c >= 'a' && c <= 'z'; });
 }
 
+bool has_other_extension(const std::string& name, std::string_view extension) {
+    return is_named(unsupported_extension(name).value_or(""), extension);
+}
+
+// Returns true if the line starts a YAML document, list or mapping.
+bool starts_as_yaml(std::string_view line) {
+    const std::size_t end = std::min(line.find_first_of(" \t\r"), line.size());
+    const std::string_view word = line.substr(0, end);
+    return word == "---" || word == "%YAML" || word == "-" || (word.ends_with(':') && !has_any_of(word, ",;={["));
+}
+
 bool is_all_tsv_records(const TextFile& text) {
     Answer<LineReader> lines = text.lines();
     while (lines) {
@@ -53,6 +64,21 @@ bool rules_out_env(Dialect specified) {
     return specified.speaks_of_table();
 }
 
+// `format` is what the file would otherwise be read as. An export under a YAML name is not YAML.
+bool is_yaml(const TextFile& text, const std::string& name, std::string_view line, std::optional<FileFormat> format) {
+    if (has_other_extension(name, ".yaml") || has_other_extension(name, ".yml")) {
+        return format != FileFormat::json && (starts_as_yaml(line) || !is_all_tsv_records(text));
+    }
+    return !format_of_name(name) && format.value_or(FileFormat::csv) == FileFormat::csv && starts_as_yaml(line);
+}
+
+std::unexpected<Failure> refuse_extension(const std::string& extension) {
+    return refuse_input(
+        fmt::format("{} files are not supported; convert the file to JSON or CSV, or give --format env if it has only "
+                    "NAME=VALUE lines, or --format csv if it is a table",
+                    extension));
+}
+
 // Releases 0.1.0 and 0.2.0 export TSV to a file named *.csv or *.env. This function decides between TSV and the format
 // of the name (`named`) for a file that is valid TSV but whose first line also fits `named`.
 Answer<FileFormat> tsv_or_named(const TextFile& text, FileFormat named, Reading& reading) {
@@ -69,12 +95,16 @@ Answer<FileFormat> tsv_or_named(const TextFile& text, FileFormat named, Reading&
 Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name, const std::string& line,
                                   const Dialect& specified, Reading& reading) {
     std::optional<FileFormat> format = format_by(name, line, {});
+    const std::optional<std::string> unsupported = unsupported_extension(name);
+    if (is_yaml(text, name, line, format)) {
+        return refuse_in_line(
+            text.lines_before + 1,
+            fmt::format("YAML is not supported; convert the input to a flat JSON object that maps keys to values{}",
+                        unsupported ? "" : ", or give --format csv if it is a table that only starts like YAML"));
+    }
     const bool table_or_env = format == FileFormat::csv || format == FileFormat::env;
-    if (const auto extension = unsupported_extension(name); extension && table_or_env) {
-        return refuse_input(
-            fmt::format("{} files are not supported; convert the file to JSON or CSV, or give --format "
-                        "env if it has only NAME=VALUE lines, or --format csv if it is a table",
-                        *extension));
+    if (unsupported && table_or_env) {
+        return refuse_extension(*unsupported);
     }
     if (table_or_env && has_any_of(line, "\t") && is_all_tsv_records(text)) {
         return tsv_or_named(text, *format, reading);
@@ -97,24 +127,31 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
     if (looks_like_etcdctl_lines(text)) {
         return FileFormat::etcdctl;
     }
+    if (unsupported) {
+        return refuse_extension(*unsupported);
+    }
     return refuse_in_line(
         text.lines_before + 1,
         "no tab, comma or semicolon between key and value; give --delimiter for another delimiter, --skip N to "
         "skip title lines, or --format etcdctl if keys and values are on separate lines");
 }
 
-Answer<void> check_options_apply(FileFormat format, const Dialect& specified) {
+Answer<void> check_options_apply(FileFormat format, Dialect specified) {
     if (format == FileFormat::etcdctl && specified.leased == LeasedKeys::skip) {
         return refuse_input(
             "--skip-leased cannot work, because the plain output of etcdctl shows no leases; import the output of "
             "`etcdctl get -w json`");
+    }
+    if (format == FileFormat::properties) {
+        specified.escapes.reset();
     }
     const bool needs_table = format == FileFormat::env ? rules_out_env(specified) : specified.speaks_of_table();
     if (needs_table && format != FileFormat::tsv && format != FileFormat::csv) {
         return refuse_input(
             fmt::format("the input is read as {}, so table options such as --columns do not apply; remove them, or "
                         "give --format csv",
-                        format == FileFormat::env ? "a .env file" : "JSON or etcdctl output"));
+                        format == FileFormat::env || format == FileFormat::properties ? "NAME=VALUE lines"
+                                                                                      : "JSON or etcdctl output"));
     }
     return {};
 }
@@ -144,6 +181,9 @@ std::optional<FileFormat> format_by(const std::string& name, std::string_view li
     }
     if (specified.format) {
         return specified.format;
+    }
+    if (has_other_extension(name, ".properties")) {
+        return FileFormat::properties;
     }
     const std::optional<FileFormat> named = format_of_name(name);
     if (named == FileFormat::jsonl || named == FileFormat::json) {
@@ -176,12 +216,6 @@ Answer<FileFormat> format_of_file(const TextFile& text, const std::string& name,
     Chunks chunks(text);
     const std::string head(TRY(chunks.next()));
     const std::string line = first_line_in(LineReader(-1, head));
-    if (is_named(unsupported_extension(name).value_or(""), ".properties") &&
-        specified.format.value_or(FileFormat::env) == FileFormat::env && !is_all_tsv_records(text)) {
-        return refuse_input(
-            "Java .properties files are not supported, because their escapes and continuation lines "
-            "would be stored as data; convert the file to JSON");
-    }
     const std::optional<FileFormat> given =
         specified.format || specified.delimiter ? format_by(name, line, specified) : std::nullopt;
     const FileFormat format =

@@ -24,7 +24,7 @@ using OnRecord = std::function<Answer<void>(const Record&)>;
 // Returns a record, or fails if the key is empty or the key or value exceeds its size limit.
 [[nodiscard]] Answer<Record> checked_record(Bytes key, Bytes value);
 
-enum class FileFormat : std::uint8_t { tsv, csv, jsonl, json, etcdctl, env, consul };
+enum class FileFormat : std::uint8_t { tsv, csv, jsonl, json, etcdctl, env, consul, properties };
 
 // What an import or export does with a key that has a lease. A key that is kept becomes permanent.
 enum class LeasedKeys : std::uint8_t { refuse, skip, keep };

@@ -10,6 +10,7 @@
 #include "cli/formats/etcdctl_lines.h"
 #include "cli/formats/format_detection.h"
 #include "cli/formats/json_records.h"
+#include "cli/formats/properties_lines.h"
 #include "cli/formats/repeated_keys.h"
 #include "cli/formats/table_records.h"
 
@@ -101,6 +102,7 @@ Answer<Reading> read_as_format(const TextFile& text, FileFormat format, const Di
         case FileFormat::jsonl: return read_json(text, format, dialect, keep);
         case FileFormat::etcdctl: return read_etcdctl_lines(text, dialect, keep);
         case FileFormat::env: return read_env_lines(text, dialect, keep);
+        case FileFormat::properties: return read_properties(text, dialect, keep);
         case FileFormat::tsv:
         case FileFormat::csv: break;
     }

@@ -142,10 +142,9 @@ def test_text_without_a_byte_order_mark_needs_its_encoding_unless_it_is_utf8(tmp
     assert dry_run(tmp_path, name, text, f"--encoding {encoding}", encoding=encoding) == {"u/1": "Jürgen"}
 
 
-@pytest.mark.parametrize("options", ["", "--format env", "--delimiter ="])
-def test_a_properties_file_is_refused(tmp_path, options):
-    error = dry_run(tmp_path, "app.properties", "port=80\n", options, 2)
-    assert ".properties files are not supported" in error and "--format env" not in error
+@pytest.mark.parametrize("options", ["", "--format env"])
+def test_a_properties_file_without_escapes_loads(tmp_path, options):
+    assert dry_run(tmp_path, "app.properties", "db.port=80\n", options) == {"db.port": "80"}
 
 
 def test_a_consul_file_without_flags_is_decoded_only_on_request(tmp_path):
@@ -181,7 +180,7 @@ def test_a_stream_stops_before_a_line_that_contradicts_its_start(jobs):
 def test_an_import_is_not_resumed_with_other_options(shared_cluster, tmp_path):
     replace_all(shared_cluster, {})
     shared_cluster.loyal("auth add-client loader --rights read,write --prefix a/")
-    shared_cluster.loyal(f"keyring new unused/ --keyring {tmp_path}/app.keyring")
+    shared_cluster.loyal(f"keyring new unused/ --no-record --keyring {tmp_path}/app.keyring")
     (tmp_path / "in.tsv").write_text("a/1\t1\nb/1\tCORP\\tom\n")
     state = tmp_path / "state"
     line = f"import {tmp_path}/in.tsv --resume {state}"

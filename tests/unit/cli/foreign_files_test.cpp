@@ -60,7 +60,6 @@ TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_EQ(read("HOSTS=a,b\nPORT=1\n"), "<HOSTS|a,b><PORT|1>");
     EXPECT_EQ(read("# c\nhosts=a,b\n", {}, "app/.env.local"), "<hosts|a,b>");
     EXPECT_THAT(read("cn=admin,secret\n"), asks(1, "--format env or --format csv"));
-    EXPECT_THAT(read("hosts: a,b\n", {}, "app.yaml"), HasSubstr(".yaml files are not supported"));
     EXPECT_EQ(read("export A = 1\r\n\r\nB=\r\nC='x\r\n$y\\n' # c\r\nD=a#b=c\r\nE=\"C:\\Users\"", env),
               "<A|1><B|><C|x\n$y\\n><D|a#b=c><E|C:\\Users>");
     EXPECT_EQ(read("A=\"1\\n\\\"\"\n", env), "<A|1\n\">");
@@ -72,6 +71,25 @@ TEST(CliImportThirdPartyFiles, env_files_are_imported_as_keys_and_values) {
     EXPECT_EQ(read("DIR=C:\\temp\n", env), "<DIR|C:\\temp>");
     EXPECT_THAT(read("A=1\nB\n", env), asks(2, "NAME=VALUE"));
     EXPECT_THAT(read("A=\"1\"2\n", env), asks(1, "--no-quotes"));
+}
+
+TEST(CliImportThirdPartyFiles, a_properties_file_is_read_as_java_reads_it_unless_it_has_escapes) {
+    const char* text = "# C:\\dir\r\n! c\r\n\r\na.b=\"x\" # y\r\n  c : ${a.b} \r\nd\t= 1,2\r\ne f\r\ng";
+    EXPECT_EQ(read(text, {}, "app.properties"), "<a.b|\"x\" # y><c|${a.b} ><d|1,2><e|f><g|>");
+    EXPECT_EQ(read("a.b=1\n", with(&Dialect::format, FileFormat::env), "app.properties"), "<a.b|1>");
+    for (const char* escaped : {"a=1\nB=C:\\temp\n", "a=1\nb\\ c=2\n", "a=1\nb=2,\\\n  3\n"}) {
+        EXPECT_THAT(read(escaped, {}, "app.properties"), asks(2, "--no-escapes")) << escaped;
+    }
+    EXPECT_EQ(read("a=C:\\temp\n", with(&Dialect::escapes, false), "app.properties"), "<a|C:\\temp>");
+}
+
+TEST(CliImportThirdPartyFiles, yaml_is_named_without_advice_that_loses_data) {
+    for (const char* text : {"db:\n  port: 80\n", "# c\nports: 80,443\n", "---\na: 1\n", "- a\n- b\n"}) {
+        EXPECT_THAT(read(text, {}, "app.yml"), AllOf(asks(1, "YAML"), testing::Not(HasSubstr("--")))) << text;
+        EXPECT_THAT(read(text), asks(1, "YAML")) << text;
+    }
+    EXPECT_THAT(from_file("a:\t1\n", {}, "app.yaml"), asks(1, "YAML"));
+    EXPECT_THAT(read("<a>\n</a>\n", {}, "app.xml"), HasSubstr(".xml files are not supported"));
 }
 
 TEST(CliImportThirdPartyFiles, an_env_value_that_programs_read_differently_needs_an_option) {
