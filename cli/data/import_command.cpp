@@ -184,8 +184,9 @@ Answer<void> Resumption::take_up(Input& input) {
     if (state.cluster_id != state_.cluster_id) {
         return differs("it was written for a different cluster");
     }
-    // An import that has stored nothing starts over, for example with the keyring that its first run lacked.
-    if (const auto difference = settings_difference(state.settings, state_.settings); difference && state.line > 0) {
+    // An import that has stored nothing may gain a setting, such as the keyring that its first run lacked.
+    const bool only_adds = state.line == 0 && std::ranges::includes(state_.settings, state.settings);
+    if (const auto difference = settings_difference(state.settings, state_.settings); difference && !only_adds) {
         return refuse_input(
             fmt::format("cannot resume the import in {}: {}; repeat the original command, or delete that file to "
                         "start over",

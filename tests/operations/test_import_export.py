@@ -194,6 +194,8 @@ def test_an_import_is_not_resumed_with_other_options(shared_cluster, tmp_path):
         assert "it was begun with" in error and cause in error
     left = json.loads(state.read_text())
     of_0_7_0 = {name: value for name, value in left.items() if name != "settings"} | {"loyal_import_state": 1}
+    state.write_text(json.dumps(left | {"line": 0, "offset": 0}))
+    assert "--keyring" in shared_cluster.loyal(f"{line} --as loader --no-escapes", 2), "also before the first record"
     state.write_text(json.dumps(of_0_7_0))
     assert "another version" in shared_cluster.loyal(f"{line} {first}", 2)
     assert stored(shared_cluster) == {b"a/1": b"1"}
