@@ -241,8 +241,7 @@ Answer<std::optional<Record>> RecordReader::next() {
         has_escapes ? read_record(*line, format_) : read_record(with_escaped_backslashes(*line), format_);
     // A JSON object that was cut short does not parse; a TSV line does, with a shorter value.
     if (record && !lines_.terminated() && format_ == RecordFormat::tsv) {
-        record = refuse_input(
-            "the line does not end with a newline, so it may be truncated; add a newline if it is complete");
+        record = refuse_input(unterminated_line_message);
     }
     if (!record) {
         return std::unexpected(in_line(lines_.number(), record.error()));

@@ -52,8 +52,8 @@ void TsvSurvey::take(std::string_view line, std::uint64_t number, bool terminate
     see(rows_);
     if (terminated) {
         see(line.ends_with('\r') ? crlf_ : lf_);
-    } else if (line.find('\r') != nowhere) {
-        see(cr_);
+    } else {
+        see(line.contains('\r') ? cr_ : unterminated_);
     }
     line.remove_suffix(line.ends_with('\r') ? 1 : 0);
     const auto tabs = std::ranges::count(line, '\t');
@@ -180,6 +180,9 @@ Answer<TsvVerdict> TsvSurvey::verdict(const Dialect& specified) const {
     }
     if (header_prompt_ && !specified.header) {
         return refuse_in_line(rows_.first_line, *header_prompt_);
+    }
+    if (unterminated_ && !verdict.escapes) {  // RecordReader checks this in the format of an export.
+        return refuse_in_line(unterminated_.first_line, unterminated_line_message);
     }
     return verdict;
 }

@@ -29,6 +29,9 @@ struct TsvVerdict {
 // Returns true if `field` could be a spreadsheet's quoted field, or the first line of one.
 [[nodiscard]] bool could_be_quoted(std::string_view field);
 
+inline constexpr const char* unterminated_line_message =
+    "the line does not end with a newline, so it may be truncated; add a newline if it is complete";
+
 class TsvSurvey {
  public:
     // Examines the next line, given without its newline. `terminated` is false if the line had no newline.
@@ -58,7 +61,7 @@ class TsvSurvey {
     Sign narrow_, wide_;
     // Counters for the lines that start with #: those without a tab (`comment_`) and the others (`hash_key_`).
     Sign comment_, hash_key_;
-    Sign lf_, crlf_, cr_;
+    Sign lf_, crlf_, cr_, unterminated_;
     Sign control_;
     Sign quoted_, quoted_key_, doubled_quote_, needless_quotes_, bare_quote_;
     Sign long_quote_;  // Counts the quoted fields that contain a tab or a line break.

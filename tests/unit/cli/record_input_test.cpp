@@ -146,6 +146,7 @@ TEST(CliImportParser, other_backslashes_need_no_option) {
     EXPECT_EQ(read("p/1,C:\\temp\\new\n"), "<p/1|C:\\temp\\new>");
     EXPECT_EQ(read("p/2\tCORP\\x{5c}tom\np/1\t\\x{09}\n"), "<p/2|CORP\\tom><p/1|\t>");
     EXPECT_THAT(read("p/1\t\\x{41}\r\n"), asks(1, "--no-escapes")) << "no export has CRLF";
+    EXPECT_THAT(read("p/1\tCORP\\alice\np/2\tcut sho"), asks(2, "may be truncated"));
 }
 
 TEST(CliImportParser, a_backslash_late_in_a_stream_follows_the_same_rule) {
