@@ -72,6 +72,12 @@ bool is_yaml(const TextFile& text, const std::string& name, std::string_view lin
     return !format_of_name(name) && format.value_or(FileFormat::csv) == FileFormat::csv && starts_as_yaml(line);
 }
 
+// Returns true if `loyal export` could have written the text, whose first line is `line`.
+bool looks_like_export(const TextFile& text, const std::string& line) {
+    return line.starts_with('{') || line.starts_with('[') || line.starts_with("key,value") ||
+           (has_any_of(line, "\t") && is_all_tsv_records(text));
+}
+
 std::unexpected<Failure> refuse_extension(const std::string& extension) {
     return refuse_input(
         fmt::format("{} files are not supported; convert the file to JSON or CSV, or give --format env if it has only "
@@ -101,6 +107,11 @@ Answer<FileFormat> guessed_format(const TextFile& text, const std::string& name,
             text.lines_before + 1,
             fmt::format("YAML is not supported; convert the input to a flat JSON object that maps keys to values{}",
                         unsupported ? "" : ", or give --format csv if it is a table that only starts like YAML"));
+    }
+    if (format == FileFormat::properties && looks_like_export(text, line)) {
+        return refuse_in_line(text.lines_before + 1,
+                              "the file is named *.properties, but looks like JSON or a table; give --format with its "
+                              "real format, or --format env if it has NAME=VALUE lines");
     }
     const bool table_or_env = format == FileFormat::csv || format == FileFormat::env;
     if (unsupported && table_or_env) {

@@ -213,6 +213,12 @@ TEST(CliExportFormats, a_tsv_export_is_imported_as_tsv_even_with_a_csv_env_or_ya
     }
 }
 
+TEST(CliExportFormats, an_export_named_like_a_properties_file_is_not_read_as_one) {
+    for (const char* text : {"a:b\t1\n", "{\"key\":\"a\",\"value\":\"1\"}\n", "key,value\r\na,1\r\n"}) {
+        EXPECT_THAT(from_file(text, {}, "all.properties"), asks(1, "--format")) << text;
+    }
+}
+
 TEST(CliExportFormats, import_by_default_undoes_spreadsheet_formula_escaping_only_in_csv_that_looks_like_an_export) {
     EXPECT_THAT(read("key,value\na,'=1\nb,'tis\n"), warns("<a|=1><b|'tis>", "--no-apostrophes"));
     EXPECT_EQ(read("key,value\na,'=1\n", with(&Dialect::apostrophes, false)), "<a|'=1>");
