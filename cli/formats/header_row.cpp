@@ -20,13 +20,17 @@ std::string_view without_padding(std::string_view field) {
     return field.substr(0, field.find_last_not_of(' ') + 1);
 }
 
+bool is_year_cell(std::string_view cell) {
+    return cell.size() == 4 && (cell.starts_with("19") || cell.starts_with("20"));
+}
+
 // Returns true for a number or version, such as -5, 1.50 or 1:2.3-1ubuntu2. Years and dates often name columns.
 bool is_number_cell(std::string_view cell) {
     constexpr std::string_view decimal_digits = "0123456789";
     cell.remove_prefix(cell.starts_with('-') || cell.starts_with('+') ? 1 : 0);
     const std::size_t digits = std::min(cell.find_first_not_of(decimal_digits), cell.size());
-    const bool is_year = digits == 4 && (cell.starts_with("19") || cell.starts_with("20"));
-    if (digits == 0 || is_year || cell.contains(' ')) {
+    const std::string_view last_part = cell.substr(cell.find_last_of(".-") + 1);
+    if (digits == 0 || is_year_cell(cell.substr(0, digits)) || is_year_cell(last_part) || cell.contains(' ')) {
         return false;
     }
     const std::string_view rest = cell.substr(digits);

@@ -200,6 +200,7 @@ TEST(CliImportParser, the_first_row_alone_decides_whether_it_is_a_header) {
         for (const auto& [key, value] : Rows{{"alpha2", "English"},
                                              {"file", "sha256"},
                                              {"country", "2024"},
+                                             {"country", "31.12.2024"},
                                              {"Country/Region", "km/h"},
                                              {"user", "2fa"},
                                              {"value", "name"},
