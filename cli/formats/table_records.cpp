@@ -171,7 +171,8 @@ class TableRecords {
             if (column != key_ && column != value_ && !row.fields[column].empty()) {
                 return refuse_input(fmt::format(
                     "there are {} columns; select the key and value columns by name or number, as in --columns {}",
-                    row.fields.size(), named_ ? std::string("key,value") : fmt::format("1,{}", column + 1)));
+                    row.fields.size(),
+                    named_ ? std::string("key,value") : fmt::format("1,{}", (has_header_ ? value_ : column) + 1)));
             }
         }
         return {};

@@ -192,6 +192,9 @@ TEST(CliImportParser, the_first_row_alone_decides_whether_it_is_a_header) {
         for (const auto& [key, value] : Rows{{"name", "value"}, {"Setting", "Value"}, {"ID", "VALUE"}}) {
             EXPECT_EQ(read(table(key, value)), "<zz|x>") << key;
             EXPECT_THAT(read(table(key, value) + table(key, value)), asks(3, "repeated")) << key;
+            EXPECT_THAT(read(key + delimiter + value + delimiter + "note\n" + table("a", "1" + delimiter + "text")),
+                        HasSubstr("--columns 1,2"))
+                << key;
         }
         for (const auto& [key, value] :
              Rows{{"adduser", "3.118ubuntu5"}, {"7", "seven"}, {"app/name", "shop"}, {"home", "https://example.org"}}) {
