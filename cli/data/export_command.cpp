@@ -307,7 +307,10 @@ Answer<ExportState> requested_export(const Globals& globals, const ExportOptions
     const std::optional<FileFormat> chosen = options.format || !prints_json ? options.format : FileFormat::jsonl;
     ExportState state;
     state.prefix = TRY(decode_text(options.prefix.value_or(""), options.form, "prefix"));
-    state.format = TRY(chosen ? Answer<FileFormat>(*chosen) : export_format_of(options.path));
+    // The state of an interrupted export has its format, whatever the file's name suggests.
+    const bool has_begun = options.resume && is_interrupted_export(options.path);
+    state.format = TRY(chosen || has_begun ? Answer<FileFormat>(chosen.value_or(FileFormat::tsv))
+                                           : export_format_of(options.path));
     state.leased = options.leased;
     state.is_snapshot = !options.no_snapshot;
     state.revision = TRY(optional_revision(options.revision));

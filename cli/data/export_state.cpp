@@ -93,6 +93,11 @@ std::optional<std::string> export_conflict(const ExportState& begun, const Expor
 
 }  // namespace
 
+bool is_interrupted_export(const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::exists(path, ignored) && std::filesystem::exists(export_state_path(path), ignored);
+}
+
 Answer<ExportState> resumed_export_state(const std::string& path, const ExportState& wanted, GivenExportOptions given) {
     std::error_code ignored;
     const bool is_empty = std::filesystem::file_size(path, ignored) == 0;

@@ -31,6 +31,8 @@ struct GivenExportOptions {
     bool format = false;
 };
 
+// Returns true if both the export in `path` and its state exist.
+[[nodiscard]] bool is_interrupted_export(const std::string& path);
 // Returns the state with which --resume continues the export in `path`. That is the stored state, or `wanted` if the
 // export has not begun. Fails with exit code 2 if the state is unknown, or if an option in `wanted` contradicts it.
 [[nodiscard]] Answer<ExportState> resumed_export_state(const std::string& path, const ExportState& wanted,

@@ -77,7 +77,8 @@ def test_a_resumed_export_whose_revision_is_compacted_continues_only_without_a_s
 
 
 @pytest.mark.parametrize("name, options", [("part.tsv", "--prefix m/"), ("part", "--prefix 6d2f --hex --format csv"),
-                                           ("part.json", "--prefix m/ --no-snapshot"), ("part.tsv", "--keep-leased")])
+                                           ("part.json", "--prefix m/ --no-snapshot"), ("part.tsv", "--keep-leased"),
+                                           ("part.db", "--prefix m/ --format jsonl")])
 def test_a_resumed_export_keeps_the_options_that_it_began_with(accounts, tmp_path, name, options):
     file, whole = tmp_path / name, tmp_path / f"whole-{name}"
     accounts.loyal("put y leased --ttl 1h")
