@@ -100,7 +100,8 @@ class Initiation {
     using executor_type = boost::asio::thread_pool::executor_type;
 
     [[nodiscard]] executor_type get_executor() const {
-        static boost::asio::thread_pool one_thread(1);
+        // It is never destroyed, because an operation of a static Client may complete while the process exits.
+        static auto& one_thread = *new boost::asio::thread_pool(1);
         shares_executor_ = true;
         return one_thread.get_executor();
     }
