@@ -125,6 +125,12 @@ class TableRecords {
     }
 
     [[nodiscard]] Answer<Bytes> bytes_in(const std::string& field, std::string_view what) const {
+        const std::size_t escape = field.find("\\x{");
+        if (!dialect_.escapes && !named_ && escape != std::string::npos &&
+            starts_with_hex_escape(std::string_view(field).substr(escape))) {
+            return refuse_input(R"(\x{HH} could be data, or an escape of a TSV export that was saved as CSV; )"
+                                "give --no-escapes to keep it, or --escapes to decode it");
+        }
         if (is_marked_cell(field) && unmarks()) {
             Bytes bytes = TRY(unmarked_cell(field));
             return dialect_.escapes.value_or(false) ? unescape(text_of(bytes), what) : std::move(bytes);

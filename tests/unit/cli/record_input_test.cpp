@@ -146,6 +146,8 @@ TEST(CliImportParser, other_backslashes_need_no_option) {
     EXPECT_EQ(read("p/1,C:\\temp\\new\n"), "<p/1|C:\\temp\\new>");
     EXPECT_EQ(read("p/2\tCORP\\x{5c}tom\np/1\t\\x{09}\n"), "<p/2|CORP\\tom><p/1|\t>");
     EXPECT_THAT(read("p/1\t\\x{41}\r\n"), asks(1, "--no-escapes")) << "no export has CRLF";
+    EXPECT_THAT(read("p/1,CORP\\x{5c}tom\n"), asks(1, "--escapes")) << "a TSV export that was saved as CSV";
+    EXPECT_EQ(read("key,value\np/1,\\x{5c}\n"), "<p/1|\\x{5c}>");
     EXPECT_THAT(read("p/1\tCORP\\alice\np/2\tcut sho"), asks(2, "may be truncated"));
 }
 
