@@ -255,7 +255,7 @@ TEST_F(CliArgumentsTest, cas_requires_an_old_value_or_the_absent_flag_and_a_new_
     EXPECT_EQ(cas({"old"}), 2);
     EXPECT_EQ(cas({"--absent", "old", "new"}), 2);
     EXPECT_EQ(cas({"--absent", "--delete"}), 2);
-    EXPECT_EQ(cas({"-", "-"}), 2);
+    EXPECT_EQ(cas({"-", "-"}), 3) << "a dash is text";
 }
 
 TEST_F(CliArgumentsTest, a_dash_is_refused_as_a_path_where_stdin_or_stdout_is_not_supported) {
