@@ -285,6 +285,7 @@ def test_state_transfer_works_between_releases(tmp_path, at_end):
     new, old = machines.new, machines.old
     for number in range(4):
         machines.start(number, old)
+    machines.await_health()
     while (new.status()[3]["stable_checkpoint"] or 0) <= 96:  # below that, a log still has every block
         new.loyal("bench --clients 1 --seconds 1 --mix write")
 
