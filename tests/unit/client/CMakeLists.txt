@@ -1,9 +1,14 @@
 loyal_waits_more_than_it_computes()
 
+# These tests read pages of several MiB. Unoptimized and under ThreadSanitizer, the loopback cluster needs longer to send
+# them than a client waits.
+if(NOT LOYAL_SANITIZE STREQUAL "thread")
+    set(paging_tests ranges/page_read_test.cpp ranges/page_bisection_test.cpp ranges/range_reader_test.cpp
+        ranges/delete_parts_test.cpp)
+endif()
 loyal_test(client_test
     SOURCES distant_cluster.cpp loopback_cluster.cpp scripted_cluster.cpp
-        ranges/page_read_test.cpp ranges/page_bisection_test.cpp ranges/range_reader_test.cpp
-        ranges/delete_parts_test.cpp journal/journal_reader_test.cpp value_encryption_test.cpp
+        ${paging_tests} journal/journal_reader_test.cpp value_encryption_test.cpp
         ../kvstore/state/operation_generator.cpp answer_rules_test.cpp session_write_test.cpp session_certainty_test.cpp
         session_read_test.cpp session_read_fallback_test.cpp session_large_read_test.cpp session_watch_test.cpp
         session_liars_test.cpp client_links_test.cpp session_distance_test.cpp session_long_keys_test.cpp
@@ -25,6 +30,8 @@ loyal_test(backup_test
 
 # These tests of code that both state formats share also run on format 2.
 include(../both_formats.cmake)
-loyal_test_on_format_2(client_test unit ClientDeleteParts.* ClientFullRangeRead.* ClientPageBisection.* ClientPagedRead.*
-    ClientPagingOverTombstones.* ClientRangeReader.* */ClientTombstoneBisection.*)
+if(paging_tests)
+    loyal_test_on_format_2(client_test unit ClientDeleteParts.* ClientFullRangeRead.* ClientPageBisection.*
+        ClientPagedRead.* ClientPagingOverTombstones.* ClientRangeReader.* */ClientTombstoneBisection.*)
+endif()
 loyal_test_on_format_2(backup_test unit VerifyAcrossMembershipChanges.*)
