@@ -305,3 +305,10 @@ def test_clang_tidy_reads_hot_and_cold_files_together_and_names_what_it_had_no_t
                           cwd=tmp_path)
     assert (done.returncode, len(calls.read_text().splitlines())) == (code, batches)
     assert ("no time was left for 3 files in a, b" in done.stdout) == bool(limit)
+
+
+def test_ci_starts_no_stage_after_its_deadline_and_fails_if_nothing_ran():
+    done = subprocess.run([ROOT / "script/test", "ci", "bench"], env=os.environ | {"LOYAL_CI_DEADLINE": "0"},
+                          capture_output=True, text=True)
+    assert "skipped: bench: the whole stage" in done.stdout, done.stdout + done.stderr
+    assert (done.returncode, done.stdout.splitlines()[-1]) == (1, "0 passed, 0 failed, 1 skipped")
